@@ -28,10 +28,13 @@ const ADVICE: &str = "join with ON, and select COALESCE(a.column, b.column), or 
 pub(super) struct MergedColumns {
     /// The position of a left join whose merged columns a `*` reads.
     left_join: Option<Span>,
-    /// The unqualified names in the queries over merging joins, with their positions.
+    /// The unqualified names in the subqueries over merging joins, with their positions.
     unqualified_names: BTreeMap<String, Span>,
-    /// For each enclosing query, whether its latest `SELECT` has a merging join.
+    /// For each enclosing query, whether its latest `SELECT` has a merging join and can refer to an outer query.
     are_merging: Vec<bool>,
+    /// The number of enclosing expressions.
+    expression_depth: usize,
+    has_lateral: bool,
 }
 
 fn is_merging(constraint: &JoinConstraint) -> bool {
@@ -101,7 +104,18 @@ impl SyntaxPass for MergedColumns {
         ControlFlow::Continue(())
     }
 
+    fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<String> {
+        self.has_lateral |= matches!(factor, TableFactor::Derived { lateral: true, .. });
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_expr(&mut self, _: &mut Expr) -> ControlFlow<String> {
+        self.expression_depth -= 1;
+        ControlFlow::Continue(())
+    }
+
     fn pre_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<String> {
+        self.expression_depth += 1;
         match expression {
             Expr::Exists { subquery, .. } => omit_merged_columns(subquery),
             Expr::Identifier(name) if self.are_merging.last() == Some(&true) => {
@@ -113,7 +127,8 @@ impl SyntaxPass for MergedColumns {
     }
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<String> {
-        if let Some(has_merging_join) = self.are_merging.last_mut() {
+        let has_outer_query = self.expression_depth > 0 || self.has_lateral;
+        if has_outer_query && let Some(has_merging_join) = self.are_merging.last_mut() {
             let is_merging_join = |join: &Join| join_constraint(&join.join_operator).is_some_and(is_merging);
             *has_merging_join = select.from.iter().flat_map(joins).any(is_merging_join);
         }

@@ -46,6 +46,7 @@ EQUAL = [
         "SELECT note FROM bill b WHERE EXISTS (SELECT 1 FROM bill JOIN shipment USING (id)"
         " WHERE bill.id = b.id AND paid IN (SELECT paid FROM shipment WHERE id > 0))"
     ),
+    "SELECT id FROM bill JOIN shipment USING (id) WHERE EXISTS (SELECT 1 FROM bill x JOIN shipment y ON x.id = y.id WHERE x.id = bill.id)",
     "SELECT id, RANK() OVER (ORDER BY CASE WHEN id = 0 THEN INTERVAL '1 month' ELSE paid - sent END) AS n FROM shipment",
 ]
 REJECTED = [
