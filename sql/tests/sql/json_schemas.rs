@@ -272,6 +272,11 @@ fn an_absent_property_gets_its_default_whatever_the_shape_of_its_schema() {
         (json!({ "default": ["x"] }), "ARRAY<STRING>", json!(["x"])),
         (point, "STRUCT<x INT>", json!({ "X": 7 })),
         (json!({ "type": "integer", "default": "many" }), "INT", json!(null)),
+        (
+            json!({ "type": "integer", "connect.parameters": { "tidemill.json.default": "x" } }),
+            "INT",
+            json!(null),
+        ),
     ];
     for (number, (property, kind, expected)) in cases.iter().enumerate() {
         let mut schema = object(json!({ "id": typed("integer"), "a": property }));
@@ -295,6 +300,36 @@ fn the_default_of_a_merged_property_comes_from_the_subschemas_that_always_apply(
         "anyOf": [with("a", 3), with("c", 4)],
     });
     assert_eq!(row(&fixture, "merged", &schema, &json!({}), "(a INT, b INT, c INT)"), json!([2, 1, null]));
+}
+
+#[test]
+fn a_default_that_does_not_fit_its_column_is_null_with_a_warning() {
+    let fixture = start();
+    let width = json!({ "oneOf": [typed("integer"), typed("string")], "default": "auto" });
+    let schema = object(json!({ "id": typed("integer"), "width": width }));
+    assert_eq!(row(&fixture, "unfit", &schema, &json!({ "id": 1 }), "(id INT, width INT)"), json!([1, null]));
+    let warnings = fixture.server.warnings("SELECT * FROM unfit;");
+    assert!(warnings.contains(r#"the default "auto" does not fit its column"#), "{warnings}");
+}
+
+#[test]
+fn a_default_does_not_change_the_type_of_a_merged_property() {
+    let fixture = start();
+    let decimal = json!({
+        "type": "string",
+        "title": "org.apache.kafka.connect.data.Decimal",
+        "connect.type": "bytes",
+        "connect.parameters": { "scale": "2" },
+    });
+    let branches = json!([decimal, typed("boolean")]);
+    let schema = json!({
+        "allOf": [object(json!({ "a": { "oneOf": branches } }))],
+        "properties": { "a": { "oneOf": branches, "default": true } },
+    });
+    assert_eq!(
+        row(&fixture, "merged", &schema, &json!({ "a": "MDk=" }), "(a DECIMAL(5, 2))"),
+        json!([123.45])
+    );
 }
 
 #[test]

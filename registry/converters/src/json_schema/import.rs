@@ -199,6 +199,7 @@ impl JsonSchemaImporter {
         imported.doc = json.text("description").map(Arc::from);
         imported.version = json.get("connect.version").and_then(Json::as_number);
         imported.parameters.extend(parameters_of(json.get("connect.parameters")));
+        imported.parameters.remove(JSON_DEFAULT);
         if is_enum && imported.kind == SchemaKind::String {
             let symbols = constants
                 .iter()

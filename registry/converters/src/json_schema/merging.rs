@@ -56,17 +56,11 @@ pub(super) fn merge_fields(fields: &mut Vec<Field>, others: &[Field], relation: 
 
 /// Returns the schema of a property that may be absent, in which case its default does not apply.
 fn conditional(schema: &Schema) -> Schema {
-    let mut schema = schema.clone().optional().parameter(CONDITIONAL, true);
-    schema.default = None;
-    schema.parameters.remove(JSON_DEFAULT);
-    schema
+    Schema { default: None, ..without_listed_default(schema).optional().parameter(CONDITIONAL, true) }
 }
 
 pub(super) fn merged(first: &Schema, second: &Schema, relation: SubschemaRelation) -> Schema {
-    if first == second {
-        return first.clone();
-    }
-    let mut schema = merged_type(first, second, relation);
+    let mut schema = merged_type(&without_listed_default(first), &without_listed_default(second), relation);
     // A default applies only if its subschema always does. The later of two such subschemas is the more specific.
     let own = first.parameters.get(JSON_DEFAULT);
     let other = second.parameters.get(JSON_DEFAULT);
@@ -75,15 +69,24 @@ pub(super) fn merged(first: &Schema, second: &Schema, relation: SubschemaRelatio
         SubschemaRelation::Sometimes => [own, None],
         SubschemaRelation::Either => [own.filter(|_| own == other), None],
     };
-    let is_valid = |text: &&String| parse_json(text).is_ok_and(|json| has_type(&json, &schema));
-    match defaults.into_iter().flatten().find(is_valid) {
-        Some(default) => schema.parameters.insert(JSON_DEFAULT.to_owned(), default.clone()),
-        None => schema.parameters.remove(JSON_DEFAULT),
-    };
+    let is_valid =
+        |text: &&String| own == other || parse_json(text).is_ok_and(|json| has_type(&json, &schema));
+    if let Some(default) = defaults.into_iter().flatten().find(is_valid) {
+        schema.parameters.insert(JSON_DEFAULT.to_owned(), default.clone());
+    }
+    schema
+}
+
+fn without_listed_default(schema: &Schema) -> Schema {
+    let mut schema = schema.clone();
+    schema.parameters.remove(JSON_DEFAULT);
     schema
 }
 
 fn merged_type(first: &Schema, second: &Schema, relation: SubschemaRelation) -> Schema {
+    if first == second {
+        return first.clone();
+    }
     let inner = |first: &Schema, second: &Schema| Arc::new(merged(first, second, relation));
     let kind = match (&first.kind, &second.kind) {
         _ if first.is_named(JSON_UNION) || second.is_named(JSON_UNION) => None,

@@ -27,11 +27,14 @@ pub(in crate::formats) struct JsonReader {
     losses: Losses,
 }
 
+/// What the types of the columns do not hold.
 #[derive(Default)]
-struct Losses {
+pub(in crate::formats) struct Losses {
     misfit: Misfit,
     /// A property that is ignored because the schema does not declare it, although all the declared ones have columns.
-    undeclared: Option<String>,
+    pub(in crate::formats) undeclared: Option<String>,
+    /// The JSON of a default that is read as NULL, because its column cannot hold it.
+    pub(in crate::formats) unfit_default: Option<String>,
 }
 
 /// The fields are in the order of their weight.
@@ -131,10 +134,10 @@ impl JsonReader {
         Self { options, budget: Budget::new(payload_bytes), losses: Losses::default() }
     }
 
-    /// Ends a record, and returns an undeclared property that it has lost.
-    pub(in crate::formats) fn finish(self) -> Result<Option<String>, FormatError> {
+    /// Ends a record, and fails if it has exceeded the budget.
+    pub(in crate::formats) fn finish(self) -> Result<Losses, FormatError> {
         self.budget.check()?;
-        Ok(self.losses.undeclared)
+        Ok(self.losses)
     }
 
     /// Reads a value. `schema` is the import of its subschema.
@@ -152,7 +155,7 @@ impl JsonReader {
         self.read_declared(json, Declaration::of(json, schema), kind)
     }
 
-    /// Reads the default of a property as if the record had it, or returns NULL if there is none.
+    /// Reads the default of a property as if the record had it, or returns NULL if the column gets none.
     fn default(&mut self, schema: &Schema, kind: &SqlType) -> Result<Value, FormatError> {
         let Some(text) = schema.parameters.get(JSON_DEFAULT) else { return Ok(Value::Null) };
         self.budget.spend_text(text)?;
@@ -160,8 +163,10 @@ impl JsonReader {
         if json == Json::Null {
             return Ok(Value::Null);
         }
-        let (value, _) = self.read_apart(&json, Declaration::of(&json, Some(schema)), kind);
-        value
+        let (value, losses) = self.read_apart(&json, Declaration::of(&json, Some(schema)), kind);
+        let unfit_default = if value.is_err() { Some(text.clone()) } else { losses.unfit_default };
+        self.losses.unfit_default = self.losses.unfit_default.take().or(unfit_default);
+        Ok(value.unwrap_or(Value::Null))
     }
 
     /// Reads a value, and returns its losses instead of adding them to those of the record.
@@ -315,6 +320,7 @@ impl JsonReader {
         self.losses.misfit.lost_values += losses.misfit.lost_values;
         self.losses.misfit.conversions += losses.misfit.conversions;
         self.losses.undeclared = self.losses.undeclared.take().or(losses.undeclared);
+        self.losses.unfit_default = self.losses.unfit_default.take().or(losses.unfit_default);
         let mut row: Vec<Value> = nulls(fields.len());
         row[position] = value;
         Ok(Value::structure(row))

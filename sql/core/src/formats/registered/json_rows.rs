@@ -74,9 +74,15 @@ impl JsonRows {
             Json::parse(payload).map_err(|error| FormatError::InvalidJson { error: error.to_string() })?;
         let mut reader = JsonReader::new(reading(), payload.len());
         let has_row = self.read_row(&json, &mut reader, places);
-        let undeclared = reader.finish()?;
+        let losses = reader.finish()?;
         let has_row = has_row?;
-        if let Some(name) = undeclared {
+        if let Some(default) = losses.unfit_default {
+            warning.get_or_init(|| format!(
+                "an absent property is NULL, because the default {} does not fit its column; declare the column as STRING",
+                shortened(&default)
+            ));
+        }
+        if let Some(name) = losses.undeclared {
             warning.get_or_init(|| format!(
                 "the property {} is ignored, like all that the record's schema does not declare; to keep them, declare \
                  a column or field {ADDITIONAL_PROPERTIES} STRING, or infer the value columns with ADDITIONAL_PROPERTIES=true",
