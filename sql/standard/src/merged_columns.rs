@@ -32,9 +32,12 @@ pub(super) struct MergedColumns {
     unqualified_names: BTreeMap<String, Span>,
     /// For each enclosing query, whether its latest `SELECT` has a merging join and can refer to an outer query.
     are_merging: Vec<bool>,
-    /// The number of enclosing expressions.
-    expression_depth: usize,
-    has_lateral: bool,
+    /// The number of enclosing expressions and `LATERAL` subqueries. A query within one can refer to an outer query.
+    correlation_depth: usize,
+}
+
+fn is_lateral(factor: &TableFactor) -> bool {
+    matches!(factor, TableFactor::Derived { lateral: true, .. })
 }
 
 fn is_merging(constraint: &JoinConstraint) -> bool {
@@ -105,17 +108,22 @@ impl SyntaxPass for MergedColumns {
     }
 
     fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<String> {
-        self.has_lateral |= matches!(factor, TableFactor::Derived { lateral: true, .. });
+        self.correlation_depth += usize::from(is_lateral(factor));
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<String> {
+        self.correlation_depth -= usize::from(is_lateral(factor));
         ControlFlow::Continue(())
     }
 
     fn post_visit_expr(&mut self, _: &mut Expr) -> ControlFlow<String> {
-        self.expression_depth -= 1;
+        self.correlation_depth -= 1;
         ControlFlow::Continue(())
     }
 
     fn pre_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<String> {
-        self.expression_depth += 1;
+        self.correlation_depth += 1;
         match expression {
             Expr::Exists { subquery, .. } => omit_merged_columns(subquery),
             Expr::Identifier(name) if self.are_merging.last() == Some(&true) => {
@@ -127,7 +135,7 @@ impl SyntaxPass for MergedColumns {
     }
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<String> {
-        let has_outer_query = self.expression_depth > 0 || self.has_lateral;
+        let has_outer_query = self.correlation_depth > 0;
         if has_outer_query && let Some(has_merging_join) = self.are_merging.last_mut() {
             let is_merging_join = |join: &Join| join_constraint(&join.join_operator).is_some_and(is_merging);
             *has_merging_join = select.from.iter().flat_map(joins).any(is_merging_join);

@@ -31,6 +31,10 @@ pub(super) trait SyntaxPass {
         ControlFlow::Continue(())
     }
 
+    fn post_visit_table_factor(&mut self, _: &mut TableFactor) -> ControlFlow<String> {
+        ControlFlow::Continue(())
+    }
+
     fn pre_visit_expr(&mut self, _: &mut Expr) -> ControlFlow<String> {
         ControlFlow::Continue(())
     }
@@ -95,6 +99,10 @@ impl VisitorMut for PassVisitor<'_> {
 
     fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<String> {
         self.0.pre_visit_table_factor(factor)
+    }
+
+    fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<String> {
+        self.0.post_visit_table_factor(factor)
     }
 
     fn pre_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<String> {

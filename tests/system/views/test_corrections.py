@@ -46,7 +46,11 @@ EQUAL = [
         "SELECT note FROM bill b WHERE EXISTS (SELECT 1 FROM bill JOIN shipment USING (id)"
         " WHERE bill.id = b.id AND paid IN (SELECT paid FROM shipment WHERE id > 0))"
     ),
-    "SELECT id FROM bill JOIN shipment USING (id) WHERE EXISTS (SELECT 1 FROM bill x JOIN shipment y ON x.id = y.id WHERE x.id = bill.id)",
+    "SELECT id FROM shipment LEFT JOIN bill USING (id) WHERE EXISTS (SELECT 1 FROM bill x JOIN shipment y ON x.id = y.id WHERE x.id = shipment.id)",
+    (
+        "WITH copies AS (SELECT c.k FROM bill b, LATERAL (SELECT b.id AS k) c) SELECT id FROM shipment LEFT JOIN bill USING (id)"
+        " WHERE EXISTS (SELECT 1 FROM bill x JOIN shipment y ON x.id = y.id WHERE x.id = shipment.id)"
+    ),
     "SELECT id, RANK() OVER (ORDER BY CASE WHEN id = 0 THEN INTERVAL '1 month' ELSE paid - sent END) AS n FROM shipment",
 ]
 REJECTED = [
@@ -63,6 +67,7 @@ REJECTED = [
     ("SELECT note FROM bill b WHERE EXISTS (SELECT 1 FROM bill JOIN shipment USING (id) WHERE id = b.id)", "merged column ID needs"),
     ("SELECT note FROM bill b WHERE id IN (SELECT id FROM shipment NATURAL LEFT JOIN bill WHERE id > 1)", "merged column ID needs"),
     ("SELECT id FROM bill b WHERE id IN (SELECT id FROM shipment JOIN bill USING (id))", "merged column ID needs"),
+    ("SELECT note FROM bill b, LATERAL (SELECT paid FROM shipment JOIN bill USING (id) WHERE id > 0) s", "merged column ID needs"),
     ("SELECT (SELECT MAX(id) FROM shipment JOIN bill USING (id)) AS highest FROM bill", "merged column ID needs"),
     ("SELECT COUNT(*) OVER (ORDER BY COALESCE(paid - sent, INTERVAL '1 day') RANGE 5 PRECEDING) AS n FROM shipment", "an INTERVAL with days"),
     ("SELECT id FROM (bill FULL JOIN shipment USING (id))", "merged columns of a RIGHT or FULL JOIN"),
