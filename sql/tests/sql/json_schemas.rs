@@ -272,6 +272,7 @@ fn an_absent_property_gets_its_default_whatever_the_shape_of_its_schema() {
         (json!({ "default": ["x"] }), "ARRAY<STRING>", json!(["x"])),
         (point, "STRUCT<x INT>", json!({ "X": 7 })),
         (json!({ "type": "integer", "default": "many" }), "INT", json!(null)),
+        (json!({ "enum": ["x", "y"], "default": "z" }), "STRING", json!(null)),
         (
             json!({ "type": "integer", "connect.parameters": { "tidemill.json.default": "x" } }),
             "INT",
@@ -300,6 +301,11 @@ fn the_default_of_a_merged_property_comes_from_the_subschemas_that_always_apply(
         "anyOf": [with("a", 3), with("c", 4)],
     });
     assert_eq!(row(&fixture, "merged", &schema, &json!({}), "(a INT, b INT, c INT)"), json!([2, 1, null]));
+    let schema = json!({
+        "allOf": [object(json!({ "a": { "enum": ["x", "y"], "default": "z" } }))],
+        "properties": { "a": { "type": "string", "default": "z" } },
+    });
+    assert_eq!(row(&fixture, "outside_enum", &schema, &json!({}), "(a STRING)"), json!([null]));
 }
 
 #[test]
@@ -307,9 +313,25 @@ fn a_default_that_does_not_fit_its_column_is_null_with_a_warning() {
     let fixture = start();
     let width = json!({ "oneOf": [typed("integer"), typed("string")], "default": "auto" });
     let schema = object(json!({ "id": typed("integer"), "width": width }));
-    assert_eq!(row(&fixture, "unfit", &schema, &json!({ "id": 1 }), "(id INT, width INT)"), json!([1, null]));
+    let record = json!({ "id": 1, "extra": 5 });
+    assert_eq!(row(&fixture, "unfit", &schema, &record, "(id INT, width INT)"), json!([1, null]));
     let warnings = fixture.server.warnings("SELECT * FROM unfit;");
-    assert!(warnings.contains(r#"the default "auto" does not fit its column"#), "{warnings}");
+    assert!(
+        warnings.contains(r#"WIDTH has NULL for an absent property, because the default "auto""#),
+        "{warnings}"
+    );
+    assert!(warnings.contains("the property extra is ignored"), "{warnings}");
+}
+
+#[test]
+fn a_union_column_prefers_the_field_that_holds_the_defaults() {
+    let fixture = start();
+    let size = object(json!({ "a": typed("integer"), "w": { "type": "string", "default": "auto" } }));
+    let field = |position: usize| format!("IO.CONFLUENT.CONNECT.JSON.ONEOF.FIELD.{position}");
+    let columns =
+        format!("(s STRUCT<`{}` STRUCT<a INT, w INT>, `{}` STRUCT<a INT, w STRING>>)", field(0), field(1));
+    let found = row(&fixture, "sizes", &object(json!({ "s": size })), &json!({ "s": { "a": 1 } }), &columns);
+    assert_eq!(found, json!([{ field(0): null, field(1): { "A": 1, "W": "auto" } }]));
 }
 
 #[test]
@@ -322,14 +344,19 @@ fn a_default_does_not_change_the_type_of_a_merged_property() {
         "connect.parameters": { "scale": "2" },
     });
     let branches = json!([decimal, typed("boolean")]);
-    let schema = json!({
-        "allOf": [object(json!({ "a": { "oneOf": branches } }))],
-        "properties": { "a": { "oneOf": branches, "default": true } },
-    });
-    assert_eq!(
-        row(&fixture, "merged", &schema, &json!({ "a": "MDk=" }), "(a DECIMAL(5, 2))"),
-        json!([123.45])
-    );
+    let with_defaults = [
+        json!({ "oneOf": branches, "default": true }),
+        json!({ "oneOf": [decimal, { "type": "boolean", "default": true }] }),
+    ];
+    for (number, property) in with_defaults.iter().enumerate() {
+        let schema = json!({
+            "allOf": [object(json!({ "a": { "oneOf": branches } }))],
+            "properties": { "a": property },
+        });
+        let found =
+            row(&fixture, &format!("t{number}"), &schema, &json!({ "a": "MDk=" }), "(a DECIMAL(5, 2))");
+        assert_eq!(found, json!([123.45]), "{property}");
+    }
 }
 
 #[test]

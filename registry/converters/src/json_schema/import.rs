@@ -9,7 +9,8 @@ use tidemill_schemas::{InvalidSchema, Json};
 use super::applicators::{
     any_part, certain_parts, choices, conditional_parts, declares_other_properties, defaults, has_properties,
 };
-use super::merging::{SubschemaRelation, is_opaque, merge_fields, merged, opaque};
+use super::branches::has_type;
+use super::merging::{SubschemaRelation, is_opaque, is_scalar, merge_fields, merged, opaque};
 use super::{ADDITIONAL_PROPERTIES, EMBEDDED, ENUM, JSON_DEFAULT, decode, embedded};
 use crate::Options;
 use crate::mapping::{Expansion, JSON_UNION, parameters_of};
@@ -101,8 +102,11 @@ impl JsonSchemaImporter {
     fn schema(&mut self, schema: Subschema<'_>, role: SubschemaRole) -> Result<Schema, InvalidSchema> {
         self.expansion.count()?;
         let mut imported = self.type_of(schema, role)?;
+        // Decoding accepts a string that is not in an enum.
+        let is_allowed = |default: &&Json| !is_scalar(&imported) || has_type(default, &imported);
         if self.options.lists_defaults
-            && let Some(default) = defaults(schema).find(|default| self.default(default, &imported).is_some())
+            && let Some(default) =
+                defaults(schema).filter(is_allowed).find(|default| self.default(default, &imported).is_some())
         {
             imported.parameters.insert(JSON_DEFAULT.to_owned(), default.to_string());
         }

@@ -38,7 +38,7 @@ fn is_untyped(schema: &Schema) -> bool {
     schema.parameters.contains_key(EMBEDDED) && !is_opaque(schema)
 }
 
-fn is_scalar(schema: &Schema) -> bool {
+pub(super) fn is_scalar(schema: &Schema) -> bool {
     !schema.parameters.contains_key(EMBEDDED)
         && !matches!(schema.kind, SchemaKind::Array(_) | SchemaKind::Map(..) | SchemaKind::Struct(_))
 }
@@ -69,8 +69,10 @@ pub(super) fn merged(first: &Schema, second: &Schema, relation: SubschemaRelatio
         SubschemaRelation::Sometimes => [own, None],
         SubschemaRelation::Either => [own.filter(|_| own == other), None],
     };
+    // `has_type` applies the conditional properties of an object too, so it may reject a default that both subschemas accept.
+    let is_accepted = own == other && !is_scalar(&schema);
     let is_valid =
-        |text: &&String| own == other || parse_json(text).is_ok_and(|json| has_type(&json, &schema));
+        |text: &&String| is_accepted || parse_json(text).is_ok_and(|json| has_type(&json, &schema));
     if let Some(default) = defaults.into_iter().flatten().find(is_valid) {
         schema.parameters.insert(JSON_DEFAULT.to_owned(), default.clone());
     }
@@ -83,13 +85,28 @@ fn without_listed_default(schema: &Schema) -> Schema {
     schema
 }
 
+/// Removes the listed defaults of a value and of all its parts.
+fn without_listed_defaults(schema: &Schema) -> Schema {
+    let part = |schema: &Schema| Arc::new(without_listed_defaults(schema));
+    let field = |field: &Field| Field { schema: part(&field.schema), ..field.clone() };
+    let kind = match &schema.kind {
+        SchemaKind::Struct(fields) => SchemaKind::Struct(fields.iter().map(field).collect()),
+        SchemaKind::Array(element) => SchemaKind::Array(part(element)),
+        SchemaKind::Map(key, value) => SchemaKind::Map(part(key), part(value)),
+        scalar => scalar.clone(),
+    };
+    Schema { kind, ..without_listed_default(schema) }
+}
+
 fn merged_type(first: &Schema, second: &Schema, relation: SubschemaRelation) -> Schema {
     if first == second {
         return first.clone();
     }
     let inner = |first: &Schema, second: &Schema| Arc::new(merged(first, second, relation));
+    let has_union = first.is_named(JSON_UNION) || second.is_named(JSON_UNION);
     let kind = match (&first.kind, &second.kind) {
-        _ if first.is_named(JSON_UNION) || second.is_named(JSON_UNION) => None,
+        // The branches of two unions correspond only if the unions have the same type.
+        _ if has_union && without_listed_defaults(first) != without_listed_defaults(second) => None,
         (SchemaKind::Struct(own), SchemaKind::Struct(others)) => {
             let mut fields = own.to_vec();
             merge_fields(&mut fields, others, relation);

@@ -12,13 +12,12 @@
 //!
 //! Every format can read its numbers and times as text, so one reader serves all of them.
 
-use std::sync::OnceLock;
-
 use bigdecimal::num_bigint::BigInt;
 use tidemill_connect_api::{LogicalType, Moment, Schema, SchemaKind, TimeUnit};
 
 use super::{Format, FormatError, FormatOptions, RowFormat, SchemaError, debezium, json};
 use crate::exact::{self, Numeric, TimeZone, ValueError, iso_text, map_exact, timestamp};
+use crate::formats::warnings::{FormatWarnings, WarningKind};
 use crate::schema::{Column, ExactType, Needed, SqlType, StructField};
 use crate::value::Value;
 
@@ -45,7 +44,7 @@ struct ExactRows {
     reader: Box<dyn RowFormat>,
     writer: Box<dyn RowFormat>,
     /// Set by the first value that a change event cannot hold.
-    warning: OnceLock<String>,
+    warnings: FormatWarnings,
 }
 
 fn text_type(exact: &ExactType) -> SqlType {
@@ -126,7 +125,7 @@ impl ExactRows {
             notation,
             reader: (format.make)(&as_text(columns), options)?,
             writer: (format.make)(&written, &described)?,
-            warning: OnceLock::new(),
+            warnings: FormatWarnings::default(),
         })
     }
 
@@ -175,7 +174,7 @@ impl ExactRows {
 
     fn variable_decimal(&self, number: &Numeric) -> Value {
         let Some(finite) = number.finite() else {
-            self.warning.get_or_init(|| {
+            self.warnings.add(WarningKind::NonFiniteNumeric, || {
                 format!("a change event cannot hold the numeric {number}, so the topic has NULL in its place")
             });
             return Value::Null;
@@ -217,8 +216,10 @@ impl RowFormat for ExactRows {
         self.writer.write(&self.converted(values, Self::written_value)?, output)
     }
 
-    fn warning(&self) -> Option<&str> {
-        self.reader.warning().or(self.writer.warning()).or(self.warning.get().map(String::as_str))
+    fn for_each_warning(&self, visit: &mut dyn FnMut(&str)) {
+        self.reader.for_each_warning(visit);
+        self.writer.for_each_warning(visit);
+        self.warnings.for_each(visit);
     }
 
     fn has_schema_id(&self) -> bool {

@@ -19,6 +19,7 @@ mod none;
 mod protobuf;
 pub mod registered;
 mod scalar;
+mod warnings;
 
 use std::collections::BTreeMap;
 
@@ -156,10 +157,8 @@ pub trait RowFormat: Send + Sync {
     /// Returns [`FormatError`] if a value cannot be serialized.
     fn write(&self, values: &[Value], output: &mut Vec<u8>) -> Result<bool, FormatError>;
 
-    /// Returns why the rows that were read may lack values, or why those that were written may differ from their source.
-    fn warning(&self) -> Option<&str> {
-        None
-    }
+    /// Visits each reason why the rows that were read may lack values, or those that were written differ from their source.
+    fn for_each_warning(&self, _visit: &mut dyn FnMut(&str)) {}
 
     /// Returns whether the bytes start with the id of a registered schema.
     fn has_schema_id(&self) -> bool {

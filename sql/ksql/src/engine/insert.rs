@@ -193,9 +193,12 @@ fn record(source: &Source, values: &Values) -> Result<Insertion, AnalysisError> 
         value: bytes(&value_serde, &row).map_err(|error| failed(&error))?,
         timestamp,
     };
-    let warning = [value_serde.format(), key_serde.format()]
-        .iter()
-        .find_map(|format| format.warning().map(str::to_owned));
+    let mut warnings = Vec::new();
+    for format in [value_serde.format(), key_serde.format()] {
+        format.for_each_warning(&mut |warning| warnings.push(warning.to_owned()));
+    }
+    warnings.dedup();
+    let warning = (!warnings.is_empty()).then(|| warnings.join("; "));
     Ok(Insertion { record, warning })
 }
 

@@ -383,11 +383,12 @@ impl RowExtender {
         if let Some(schemas) = &self.key_schemas {
             schemas.check(position.partition, || self.place(position), &self.problems);
         }
-        if let Some(warning) = self.value_format.as_ref().and_then(|format| format.warning()) {
-            self.problems.warn(Some(self.place(position)), warning);
+        let warn = |warning: &str| self.problems.warn(Some(self.place(position)), warning);
+        if let Some(format) = &self.value_format {
+            format.for_each_warning(&mut |warning| warn(warning));
         }
-        if let Some(warning) = self.key_format.as_ref().and_then(|format| format.warning()) {
-            self.problems.warn(Some(self.place(position)), &format!("record key: {warning}"));
+        if let Some(format) = &self.key_format {
+            format.for_each_warning(&mut |warning| warn(&format!("record key: {warning}")));
         }
         let event_time = self.event_time(record);
         let row = match std::mem::replace(&mut record.value, Ok(None)) {

@@ -80,9 +80,9 @@ impl Serde<Option<Row>> for ValueSerde {
         let written = row.as_ref().map_or(Ok(false), |row| self.format.write(row, output));
         let written = written.map_err(|error| error.into_serde("a value of the topic"))?;
         if let Some(WritingQuery { problems, key_format }) = &self.writer {
-            for warning in self.format.warning().into_iter().chain(key_format.warning()) {
-                problems.warn(None, warning);
-            }
+            let warn = &mut |warning: &str| problems.warn(None, warning);
+            self.format.for_each_warning(warn);
+            key_format.for_each_warning(warn);
         }
         Ok(if written { Presence::Present } else { Presence::Null })
     }

@@ -4,6 +4,8 @@
 //! the schema. The writer's schema only adds what the record does not say: the default of an absent property, Connect's
 //! logical types, and the branch of a union.
 
+use std::sync::Arc;
+
 use tidemill_connect_api::{Field, LogicalType, Schema, SchemaKind};
 use tidemill_converters::{
     ADDITIONAL_PROPERTIES, JSON_DEFAULT, Options, decode_json, is_inapplicable, is_union, ranked_branches,
@@ -33,14 +35,22 @@ pub(in crate::formats) struct Losses {
     misfit: Misfit,
     /// A property that is ignored because the schema does not declare it, although all the declared ones have columns.
     pub(in crate::formats) undeclared: Option<String>,
-    /// The JSON of a default that is read as NULL, because its column cannot hold it.
-    pub(in crate::formats) unfit_default: Option<String>,
+    pub(in crate::formats) unfit_default: Option<UnfitDefault>,
+}
+
+/// A default that is read as NULL, because its column cannot hold it.
+pub(in crate::formats) struct UnfitDefault {
+    /// Its JSON.
+    pub(in crate::formats) text: String,
+    /// The innermost column or field that contains it.
+    pub(in crate::formats) field: Option<Arc<str>>,
 }
 
 /// The fields are in the order of their weight.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Misfit {
     lost_values: usize,
+    lost_defaults: usize,
     /// The values that have changed between text and another type.
     conversions: usize,
 }
@@ -164,7 +174,11 @@ impl JsonReader {
             return Ok(Value::Null);
         }
         let (value, losses) = self.read_apart(&json, Declaration::of(&json, Some(schema)), kind);
-        let unfit_default = if value.is_err() { Some(text.clone()) } else { losses.unfit_default };
+        let unfit_default = match value {
+            Ok(_) => losses.unfit_default,
+            Err(_) => Some(UnfitDefault { text: text.clone(), field: None }),
+        };
+        self.losses.misfit.lost_defaults += usize::from(unfit_default.is_some());
         self.losses.unfit_default = self.losses.unfit_default.take().or(unfit_default);
         Ok(value.unwrap_or(Value::Null))
     }
@@ -261,6 +275,9 @@ impl JsonReader {
             {
                 row[index] = self.default(&schema_fields[position].schema, &field.kind).map_err(in_column)?;
             }
+            if let Some(default) = &mut self.losses.unfit_default {
+                default.field.get_or_insert_with(|| Arc::clone(&field.name));
+            }
         }
         let others = properties.iter().zip(are_read).filter(|(_, is_read)| !is_read).map(|(other, _)| other);
         match place_of_others {
@@ -318,6 +335,7 @@ impl JsonReader {
         let Candidate { losses, position, value } =
             best.ok_or_else(|| mismatch(json, &SqlType::Struct(fields.to_vec())))?;
         self.losses.misfit.lost_values += losses.misfit.lost_values;
+        self.losses.misfit.lost_defaults += losses.misfit.lost_defaults;
         self.losses.misfit.conversions += losses.misfit.conversions;
         self.losses.undeclared = self.losses.undeclared.take().or(losses.undeclared);
         self.losses.unfit_default = self.losses.unfit_default.take().or(losses.unfit_default);

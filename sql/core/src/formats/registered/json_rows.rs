@@ -1,6 +1,6 @@
 //! Reads the columns of a `JSON_SR` record.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use tidemill_connect_api::json::shortened;
 use tidemill_connect_api::{Schema, SchemaKind};
@@ -11,6 +11,7 @@ use tidemill_schemas::{InvalidSchema, Json};
 use super::reading;
 use crate::formats::FormatError;
 use crate::formats::connect::JsonReader;
+use crate::formats::warnings::{FormatWarnings, WarningKind};
 use crate::schema::{Column, Needed, SqlType, StructField};
 use crate::value::Value;
 
@@ -63,12 +64,12 @@ impl JsonRows {
         }
     }
 
-    /// Decodes a payload into the leading `places`. Returns false if it is null. Sets `warning` if a value may be lost.
+    /// Decodes a payload into the leading `places`. Returns false if it is null. Adds a warning if a value may be lost.
     pub(super) fn read(
         &self,
         payload: &[u8],
         places: &mut [Value],
-        warning: &OnceLock<String>,
+        warnings: &FormatWarnings,
     ) -> Result<bool, FormatError> {
         let json =
             Json::parse(payload).map_err(|error| FormatError::InvalidJson { error: error.to_string() })?;
@@ -77,20 +78,21 @@ impl JsonRows {
         let losses = reader.finish()?;
         let has_row = has_row?;
         if let Some(default) = losses.unfit_default {
-            warning.get_or_init(|| format!(
-                "an absent property is NULL, because the default {} does not fit its column; declare the column as STRING",
-                shortened(&default)
+            warnings.add(WarningKind::UnfitDefault, || format!(
+                "{} has NULL for an absent property, because the default {} does not fit its type; declare it as STRING",
+                default.field.as_deref().unwrap_or("the only column"),
+                shortened(&default.text)
             ));
         }
         if let Some(name) = losses.undeclared {
-            warning.get_or_init(|| format!(
+            warnings.add(WarningKind::UndeclaredProperty, || format!(
                 "the property {} is ignored, like all that the record's schema does not declare; to keep them, declare \
                  a column or field {ADDITIONAL_PROPERTIES} STRING, or infer the value columns with ADDITIONAL_PROPERTIES=true",
                 shortened(&name)
             ));
         }
         if let Err(reason) = &self.schema {
-            warning.get_or_init(|| {
+            warnings.add(WarningKind::OversizedSchema, || {
                 format!(
                     "a record is read without the defaults and logical types of its schema, because {reason}"
                 )
@@ -105,7 +107,7 @@ impl JsonRows {
             && places[0].is_null()
             && !self.is_unwrapped
         {
-            warning.get_or_init(|| {
+            warnings.add(WarningKind::NoPropertyForColumn, || {
                 "a record has no property for the only column; to read whole records as JSON text, set WRAP_SINGLE_VALUE=false".to_owned()
             });
         }

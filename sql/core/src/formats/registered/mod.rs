@@ -174,8 +174,9 @@ impl RowFormat for RegisteredRows {
         true
     }
 
-    fn warning(&self) -> Option<&str> {
-        self.reader.warning().or(self.writer.warning.get().map(String::as_str))
+    fn for_each_warning(&self, visit: &mut dyn FnMut(&str)) {
+        self.reader.warnings.for_each(visit);
+        self.writer.warnings.for_each(visit);
     }
 
     fn need_only(&mut self, needed: &Needed) {

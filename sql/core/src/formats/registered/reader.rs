@@ -1,6 +1,6 @@
 //! Decodes records with the schemas that they name.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidemill_connect_api::{Schema, Value as ConnectValue};
@@ -14,6 +14,7 @@ use super::versions::imported_versions;
 use super::{SUBJECT, reading, schema_type, with_registry};
 use crate::formats::connect::{Coercion, FieldTarget, Fields, Regrouping, Renaming, Rules, resolve_root};
 use crate::formats::debezium::{self, ChangeReader};
+use crate::formats::warnings::{FormatWarnings, WarningKind};
 use crate::formats::{Format, FormatError, FormatOptions, row_type};
 use crate::schema::{Column, Needed, SqlType};
 use crate::value::Value;
@@ -33,10 +34,7 @@ pub(super) struct RegisteredReader {
     reads_envelope: bool,
     pub(super) needed: Needed,
     plans: Mutex<DecodePlanCache>,
-    /// The first reason why values may be lost.
-    warning: OnceLock<String>,
-    /// Set if release 0.2 gives other values.
-    upgrade_warning: OnceLock<String>,
+    pub(super) warnings: FormatWarnings,
 }
 
 struct DecodePlanCache {
@@ -103,15 +101,9 @@ impl RegisteredReader {
             has_change_events: format.name == debezium::AVRO_NAME,
             reads_envelope: options.properties.contains_key(debezium::ENVELOPE),
             needed: Needed::Whole,
-            warning: OnceLock::new(),
-            upgrade_warning: OnceLock::new(),
+            warnings: FormatWarnings::default(),
             plans: Mutex::new(DecodePlanCache { last: None, recent: SchemaCache::new(MAX_PLANS) }),
         }
-    }
-
-    /// Returns the most important warning about the schemas that it has met.
-    pub(super) fn warning(&self) -> Option<&str> {
-        self.warning.get().or(self.upgrade_warning.get()).map(String::as_str)
     }
 
     /// Decodes a record into the leading `places`. Returns false if it stands for a null or a deleted row.
@@ -120,7 +112,7 @@ impl RegisteredReader {
         let plan = last.map_or_else(|| self.plan(bytes), Ok)?;
         let payload = &bytes[plan.header.len()..];
         let (decoder, shape) = match &plan.reading {
-            PayloadDecoder::Json(rows) => return rows.read(payload, places, &self.warning),
+            PayloadDecoder::Json(rows) => return rows.read(payload, places, &self.warnings),
             PayloadDecoder::Binary { decoder, shape } => (decoder, shape),
         };
         let mut store = |target: &FieldTarget, value| -> Result<(), FormatError> {
@@ -188,14 +180,14 @@ impl RegisteredReader {
                 let renamed = self.with_column_names(registry, decoder.schema(), message.as_deref())?;
                 let shape = self.shape(&renamed)?;
                 if let Some(branch) = shape.undeclared_branch() {
-                    self.warning.get_or_init(|| format!(
+                    self.warnings.add(WarningKind::UndeclaredBranch, || format!(
                         "schema {} has a union or oneof with the branch {branch}, whose values are NULL because its STRUCT has no \
                          field for it; to read them, drop the stream or table and create it again",
                         writer.id
                     ));
                 }
                 if shape.encodes_string() {
-                    self.upgrade_warning.get_or_init(|| format!(
+                    self.warnings.add(WarningKind::StringAsBytes, || format!(
                         "schema {} has a string for a BYTES column, which gets its UTF-8 bytes, whereas release 0.2 decoded it \
                          as Base64; to decode it, create a new stream or table with a STRING column, and use \
                          TO_BYTES(column, 'base64')",
@@ -230,7 +222,7 @@ impl RegisteredReader {
         let versions = match imported_versions(registry, subject, schema_type, message) {
             // The server needs no rights on the topic's subject if the producer uses another one.
             Err(error @ RegistryError::Rejected { status: 403, .. }) => {
-                self.warning.get_or_init(|| {
+                self.warnings.add(WarningKind::UnreadableSubject, || {
                     format!("a renamed field is NULL, because subject {subject} cannot be read: {error}")
                 });
                 Vec::new()

@@ -12,6 +12,7 @@ use tidemill_schemas::InvalidSchema;
 
 use super::{FULL_NAME, SCHEMA_ID, SUBJECT, reading, schema_type, with_registry};
 use crate::formats::connect::{adapted, connect_schema, connect_struct, connect_value, without_dots};
+use crate::formats::warnings::{FormatWarnings, WarningKind};
 use crate::formats::{Format, FormatError, FormatOptions, SchemaError, debezium, protobuf, row_type};
 use crate::schema::{Column, Namespace};
 use crate::value::Value;
@@ -29,8 +30,7 @@ pub(super) struct RegisteredWriter {
     has_envelope: bool,
     /// Set by the first record.
     target: OnceLock<WriterSchema>,
-    /// Set by the first record whose text is written as another JSON type.
-    pub(super) warning: OnceLock<String>,
+    pub(super) warnings: FormatWarnings,
 }
 
 struct WriterSchema {
@@ -68,7 +68,7 @@ impl RegisteredWriter {
             schema: Arc::new(schema),
             has_envelope: has_change_events && !is_key,
             target: OnceLock::new(),
-            warning: OnceLock::new(),
+            warnings: FormatWarnings::default(),
         })
     }
 
@@ -101,13 +101,13 @@ impl RegisteredWriter {
 
     /// A `STRING` holds both the JSON string `"123"` and the number as `123`, so the writer cannot tell which is meant.
     fn warn_of_parsed_text(&self, value: &ConnectValue, schema: &Schema) {
-        if self.warning.get().is_some() {
+        if self.warnings.has(WarningKind::TextAsJson) {
             return;
         }
         let Some(path) = path_of_parsed_text(value, schema) else { return };
         let place =
             if path.is_empty() { "the record".to_owned() } else { format!("property {}", path.join(".")) };
-        self.warning.get_or_init(|| {
+        self.warnings.add(WarningKind::TextAsJson, || {
             format!(
                 "the text of {place} is valid JSON, so it is written as that JSON value: 123 as a number, and quoted text \
                  without its quotes. That is right for JSON text, such as an object or the result of TO_JSON_STRING. To write \
