@@ -46,6 +46,9 @@ use clap::{CommandFactory, Parser, Subcommand};
 // a larger size class (https://github.com/purpleprotocol/mimalloc_rust/pull/170).
 use mimalloc as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+// Cargo.toml explains this dependency.
+#[cfg(tokio_unstable)]
+use turmoil as _;
 
 use arguments::LogFormat;
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::time::Duration;
 
-use parking_lot::{Mutex, RwLock, RwLockReadGuard};
+use parking_lot::{Mutex, RecursiveRwLock, RecursiveRwLockReadGuard};
 use tidemill_client::{
     Admin, AdminConfig, AdminError, AutoOffsetReset, BlockingAdmin, BlockingConsumer, BlockingProducer,
     ConfigResource, Consumer, ConsumerConfig, CreateTopicsOptions, ErrorCode, IsolationLevel, NewTopic,
@@ -41,7 +41,7 @@ pub(crate) struct Store {
     timeout: Duration,
     clock: SystemClock,
     admin: BlockingAdmin,
-    state: RwLock<RegistryState>,
+    state: RecursiveRwLock<RegistryState>,
     reader: Mutex<BlockingConsumer>,
     producer_config: ProducerConfig,
     /// The producer, while this instance believes that it was initialised last.
@@ -151,7 +151,7 @@ impl Store {
             timeout: config.timeout,
             clock: SystemClock::new(),
             admin,
-            state: RwLock::default(),
+            state: RecursiveRwLock::default(),
             reader: Mutex::new(consumer.blocking()),
             producer_config,
             writer: Mutex::default(),
@@ -163,12 +163,12 @@ impl Store {
     }
 
     /// Returns the state as far as it has been read.
-    pub(crate) fn cached(&self) -> RwLockReadGuard<'_, RegistryState> {
-        self.state.read_recursive()
+    pub(crate) fn cached(&self) -> RecursiveRwLockReadGuard<'_, RegistryState> {
+        self.state.read()
     }
 
     /// Returns a state that includes every change that any instance has acknowledged.
-    pub(crate) fn current(&self) -> Result<RwLockReadGuard<'_, RegistryState>, ApiError> {
+    pub(crate) fn current(&self) -> Result<RecursiveRwLockReadGuard<'_, RegistryState>, ApiError> {
         self.catch_up().map(|()| self.cached())
     }
 

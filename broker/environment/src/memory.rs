@@ -37,7 +37,7 @@ impl MemoryBudget {
     pub fn try_reserve(&self, size_bytes: usize) -> Option<Reservation> {
         self.shared
             .used_bytes
-            .fetch_update(Ordering::AcqRel, Ordering::Acquire, |used| {
+            .try_update(Ordering::AcqRel, Ordering::Acquire, |used| {
                 used.checked_add(size_bytes).filter(|wanted| *wanted <= self.shared.limit_bytes)
             })
             .ok()?;

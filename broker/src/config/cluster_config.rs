@@ -95,10 +95,9 @@ impl ClusterConfig {
             heartbeat_interval: duration(layers, "broker.heartbeat.interval.ms")?,
             session_timeout: duration(layers, "broker.session.timeout.ms")?,
             has_controlled_shutdown: layers.boolean("controlled.shutdown.enable")?,
-            leader_rebalance_interval: Some(Duration::from_secs(
-                layers.integer("leader.imbalance.check.interval.seconds")?,
-            ))
-            .filter(|_| layers.boolean("auto.leader.rebalance.enable").unwrap_or(true)),
+            leader_rebalance_interval: layers
+                .boolean("auto.leader.rebalance.enable")?
+                .then_some(Duration::from_secs(layers.integer("leader.imbalance.check.interval.seconds")?)),
             rebalances_partitions: layers.boolean("auto.partition.rebalance.enable")?,
             max_lag: duration(layers, "replica.lag.time.max.ms")?,
             fetch_wait: duration(layers, "replica.fetch.wait.max.ms")?,
@@ -219,7 +218,7 @@ fn voters(layers: BrokerLayers<'_>) -> Result<Vec<ConfiguredVoter>, ConfigError>
             Some((id, address)) => {
                 (Some(id.trim().parse().ok().filter(|id| *id >= 0 && key == VOTERS)?), address)
             }
-            None => (None, Some(text).filter(|_| key == BOOTSTRAP)?),
+            None => (None, (key == BOOTSTRAP).then_some(text)?),
         };
         let is_usable =
             |address: &Address| !address.host.is_empty() && !address.host.contains('/') && address.port > 0;

@@ -65,7 +65,7 @@ fn decompress(bytes: &[u8]) -> anyhow::Result<String> {
 
 fn parse(text: &str) -> anyhow::Result<Vec<Flight>> {
     let first_line = text.lines().find(|line| !line.is_empty()).context("the file is empty")?;
-    let delimiter = [b',', b';', b'\t'].into_iter().find(|byte| first_line.as_bytes().contains(byte));
+    let delimiter = b",;\t".iter().copied().find(|byte| first_line.as_bytes().contains(byte));
     let mut builder = ReaderBuilder::new();
     builder.delimiter(delimiter.unwrap_or(b',')).flexible(true).trim(Trim::All);
     let mut reader = builder.from_reader(text.as_bytes());

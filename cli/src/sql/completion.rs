@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use reedline::{Completer, Span, Suggestion};
+use reedline::{Completer, CompletionResult, Span, Suggestion};
 use tidemill_sql::responses::Entity;
 
 use super::request::{Settings, SqlClient};
@@ -43,7 +43,7 @@ impl NameCache {
 }
 
 impl Completer for NameCache {
-    fn complete(&mut self, text: &str, position: usize) -> Vec<Suggestion> {
+    fn complete(&mut self, text: &str, position: usize) -> CompletionResult {
         let mut names = self.0.lock();
         let (service, known) = &mut *names;
         let known = known.get_or_insert_with(|| ServerNames::of(service));
@@ -54,7 +54,7 @@ impl Completer for NameCache {
             append_whitespace: true,
             ..Suggestion::default()
         };
-        words.into_iter().map(suggestion).collect()
+        CompletionResult::fresh(words.into_iter().map(suggestion).collect::<Vec<_>>())
     }
 }
 

@@ -74,7 +74,7 @@ pub(super) fn run_shell(shell: &mut Shell, history: &Path) -> anyhow::Result<()>
                 // The signal cancelled the statement; the shell continues.
                 shell.interrupt().clear();
             }
-            Signal::CtrlC => {}
+            Signal::CtrlC(_) => {}
             // Ctrl-D or a signal.
             _ => return Ok(()),
         }

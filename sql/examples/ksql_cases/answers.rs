@@ -101,7 +101,7 @@ pub(crate) fn query(case: &Case, expected: &BTreeMap<String, Json>, body: &str) 
         // The header and the final message must be in position; rows may be in any order.
         let is_row = matches!(expected, Json::Object(fields) if field(fields, "row").is_some());
         let place = if is_ordered || !is_row {
-            Some(0).filter(|_| fits(expected, &left[0]))
+            fits(expected, &left[0]).then_some(0)
         } else {
             left.iter().position(|found| fits(expected, found))
         };

@@ -144,9 +144,9 @@ impl Template {
         let last = self.parts.iter().rposition(is_number);
         let anchored = self.parts.iter().position(|part| *part == Part::AnchoredSign);
         let mut leading_sign = match anchored {
-            Some(position) => Some(sign).filter(|_| position < first),
-            None => Some(minus)
-                .filter(|_| !self.parts.iter().any(|part| matches!(part, Part::Minus | Part::Sign))),
+            Some(position) => (position < first).then_some(sign),
+            None if self.parts.iter().any(|part| matches!(part, Part::Minus | Part::Sign)) => None,
+            None => Some(minus),
         };
         let mut digits = digits.chars();
         let mut has_started = false;

@@ -43,15 +43,24 @@ macro_rules! big_endian {
 
 big_endian!(
     /// 32-bit integers, Kafka's `IntegerSerializer`.
-    Integer, i32, i32, 4
+    Integer,
+    i32,
+    i32,
+    4
 );
 big_endian!(
     /// 64-bit integers, Kafka's `LongSerializer`.
-    Long, i64, i64, 8
+    Long,
+    i64,
+    i64,
+    8
 );
 big_endian!(
     /// 64-bit floating point numbers, Kafka's `DoubleSerializer`.
-    Double, f64, f64, 8
+    Double,
+    f64,
+    f64,
+    8
 );
 
 #[cfg(test)]

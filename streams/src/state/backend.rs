@@ -91,8 +91,9 @@ impl StoreCheckpoint {
     pub(crate) fn encode(&self) -> [u8; CHECKPOINT_BYTES] {
         let mut bytes = [CHECKPOINT_VERSION; CHECKPOINT_BYTES];
         let fields = [self.changelog_offset, self.times.stream_time_ms, self.times.last_row_ms];
-        for (field, place) in fields.into_iter().zip(bytes[2..].chunks_exact_mut(size_of::<i64>())) {
-            place.copy_from_slice(&field.to_be_bytes());
+        let (places, _) = bytes[2..].as_chunks_mut();
+        for (field, place) in fields.into_iter().zip(places) {
+            *place = field.to_be_bytes();
         }
         bytes
     }
@@ -122,8 +123,8 @@ impl StoreCheckpoint {
 
 /// Reads the number at `position` of a list.
 fn big_endian(numbers: &[u8], position: usize) -> Option<i64> {
-    let number = numbers.chunks_exact(size_of::<i64>()).nth(position)?.first_chunk()?;
-    Some(i64::from_be_bytes(*number))
+    let (numbers, _) = numbers.as_chunks();
+    Some(i64::from_be_bytes(*numbers.get(position)?))
 }
 
 /// The callback of a scan, which receives each stored key and value in key order.

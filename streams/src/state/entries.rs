@@ -24,7 +24,7 @@ const INDEX_BYTES: usize = 16;
 const CHANGE_BYTES: usize = 80;
 
 /// A stored key. Typical keys (a number, possibly with a window time) fit inline.
-type StoredKey = SmallVec<[u8; 24]>;
+type StoredKey = SmallVec<u8, 24>;
 
 /// The options for applying a change.
 #[derive(Debug, Clone, Copy)]
@@ -157,7 +157,7 @@ impl<V: Clone + 'static> Entries<V> {
     pub(super) fn add(&mut self, key: &[u8]) -> usize {
         let mut entry = CachedEntry {
             size_bytes: 0,
-            key: StoredKey::from_slice(key),
+            key: StoredKey::from(key),
             value: None,
             timestamp: -1,
             is_stored: false,

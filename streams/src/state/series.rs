@@ -34,7 +34,7 @@ pub(super) struct SeriesOverlay<V> {
     backend: Arc<dyn StateBackend>,
     entries: Entries<V>,
     format: RowFormat,
-    series: HashMap<Box<[u8]>, Series>,
+    series: HashMap<Vec<u8>, Series>,
     disk_end_ms: i64,
 }
 

@@ -22,7 +22,7 @@ pub use targets::{TARGETS, Target};
 mod cases;
 #[path = "../../../sql/tests/sql/robustness/grammar.rs"]
 mod grammar;
-#[expect(dead_code, clippy::unwrap_used, reason = "test code, of which the SQL tests use the rest")]
+#[expect(dead_code, reason = "the SQL tests use the rest")]
 #[path = "../../../sql/tests/sql/robustness/mutation.rs"]
 mod mutation;
 #[expect(dead_code, reason = "the protocol tests use the rest")]

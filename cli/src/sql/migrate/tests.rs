@@ -27,7 +27,7 @@ impl Caller {
     fn new(server_url: &str) -> Self {
         let caller = Self { folder: tempfile::tempdir().unwrap() };
         let folder = caller.folder.path().display().to_string();
-        caller.call(&["new-project", &folder, server_url]).unwrap();
+        caller.succeed(&["new-project", &folder, server_url]);
         caller
     }
 
@@ -44,6 +44,10 @@ impl Caller {
         let line =
             ["migrate", "--config-file", config_file.as_str()].into_iter().chain(arguments.iter().copied());
         run(&Line::try_parse_from(line).unwrap().arguments)
+    }
+
+    fn succeed(&self, arguments: &[&str]) {
+        assert_eq!(self.call(arguments).unwrap(), ExitCode::SUCCESS, "{arguments:?}");
     }
 
     /// Overwrites an existing migration file.
@@ -87,9 +91,9 @@ fn the_arguments_are_consistent() {
 #[test]
 fn files_get_the_next_version_and_are_read_in_order() {
     let caller = Caller::new("http://localhost:8088");
-    caller.call(&["create", "first orders"]).unwrap();
-    caller.call(&["create", "-v", "12", "a/b"]).unwrap();
-    caller.call(&["create", "last"]).unwrap();
+    caller.succeed(&["create", "first orders"]);
+    caller.succeed(&["create", "-v", "12", "a/b"]);
+    caller.succeed(&["create", "last"]);
     let migrations = caller.project().migrations().unwrap();
     let found: Vec<(u32, &str)> =
         migrations.iter().map(|migration| (migration.version, migration.name.as_str())).collect();
@@ -128,32 +132,32 @@ fn each_migration_is_applied_once_and_must_stay_as_it_was() {
     let caller = Caller::new(&format!("http://{}", server.address()));
     let error = caller.call(&["info"]).unwrap_err();
     assert!(error.to_string().contains("initialize-metadata"), "{error}");
-    caller.call(&["initialize-metadata"]).unwrap();
+    caller.succeed(&["initialize-metadata"]);
 
-    caller.call(&["create", "orders"]).unwrap();
+    caller.succeed(&["create", "orders"]);
     caller.write(
         "V000001__orders.sql",
         "CREATE STREAM ${name} (ID STRING KEY, N INT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON', PARTITIONS=1);",
     );
-    caller.call(&["create", "large"]).unwrap();
+    caller.succeed(&["create", "large"]);
     caller.write("V000002__large.sql", "CREATE STREAM LARGE AS SELECT * FROM MISSING;");
-    caller.call(&["apply", "--next", "--define", "name=ORDERS"]).unwrap();
+    caller.succeed(&["apply", "--next", "--define", "name=ORDERS"]);
     assert_eq!(caller.state("1"), "MIGRATED");
     let error = caller.call(&["apply", "--all"]).unwrap_err();
     assert!(output::error_line(&error).starts_with("version 2 failed: "), "{error:?}");
     assert_eq!(caller.state("2"), "ERROR");
 
     caller.write("V000002__large.sql", "CREATE STREAM LARGE AS SELECT * FROM ORDERS WHERE N > 10;");
-    caller.call(&["apply", "--all"]).unwrap();
+    caller.succeed(&["apply", "--all"]);
     assert_eq!((caller.state("2").as_str(), caller.state("CURRENT").as_str()), ("MIGRATED", "MIGRATED"));
     // Applied twice, it would fail: the stream exists.
-    caller.call(&["apply", "--all"]).unwrap();
-    caller.call(&["validate"]).unwrap();
+    caller.succeed(&["apply", "--all"]);
+    caller.succeed(&["validate"]);
     caller.write("V000001__orders.sql", "");
     let error = caller.call(&["validate"]).unwrap_err();
     assert!(error.to_string().contains("was changed after it was applied"), "{error}");
 
-    caller.call(&["destroy-metadata"]).unwrap();
+    caller.succeed(&["destroy-metadata"]);
     assert!(caller.call(&["info"]).is_err());
     server.shutdown();
 }
@@ -163,8 +167,8 @@ fn concurrent_applies_run_each_migration_once() {
     let folder = tempfile::tempdir().unwrap();
     let (_broker, server) = start(folder.path());
     let caller = Caller::new(&format!("http://{}", server.address()));
-    caller.call(&["initialize-metadata"]).unwrap();
-    caller.call(&["create", "numbers"]).unwrap();
+    caller.succeed(&["initialize-metadata"]);
+    caller.succeed(&["create", "numbers"]);
     caller.write(
         "V000001__numbers.sql",
         "CREATE STREAM IF NOT EXISTS NUMBERS (N INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=1);

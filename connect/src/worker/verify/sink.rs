@@ -179,7 +179,7 @@ impl<'a> SinkComparison<'a> {
         let newest =
             newest.into_iter().max_by_key(|record| (!record.value.value.is_null(), record.timestamp));
         let Some(newest) = newest else { return Ok(result.skip("its topics were deleted")) };
-        let existing_name = Some(target.open.name.as_str()).filter(|_| target.open.exists);
+        let existing_name = target.open.exists.then_some(target.open.name.as_str());
         let exists = self.run.call(self.reader.open(&newest, existing_name))?.exists;
         for log in &compared {
             self.read_topic(log, |partition| log.range(partition), |change| comparison.add_change(change))?;
@@ -206,7 +206,9 @@ impl<'a> SinkComparison<'a> {
             let is_extra = difference == RowDifference::OnlyInTable;
             if !is_extra || target.open.kind == TargetKind::Table {
                 result.add(&row.key, difference);
-                extra.extend(Some(row).filter(|_| is_extra && extra_rows == ExtraRows::Delete));
+                if is_extra && extra_rows == ExtraRows::Delete {
+                    extra.push(row);
+                }
             }
             if extra.len() >= BATCH_RECORDS {
                 self.run.call(self.reader.delete(&std::mem::take(&mut extra)))?;

@@ -90,12 +90,12 @@ pub(super) enum CatalogProblem {
         "column {column} of table {table} has the type {column_type} and its source {source_type}, and a conversion would \
          change the values of the table's other writers: change its type, or give the topic its own table"
     )]
-    OtherType { table: TableName, column: String, column_type: String, source_type: String },
+    OtherType { table: String, column: String, column_type: String, source_type: String },
     #[error(
         "fields {other} and {field} both map to column {column} of table {table}: exclude or rename one with \
          the transform ReplaceField"
     )]
-    SameColumn { table: TableName, column: String, field: String, other: String },
+    SameColumn { table: String, column: String, field: String, other: String },
 }
 
 /// An error caused by one record, or by the database.
@@ -239,7 +239,7 @@ fn check_columns(
         if let Some(other) = fields.insert(column.clone(), field.name) {
             let field = field.name.to_owned();
             let other = other.to_owned();
-            return Err(CatalogProblem::SameColumn { table: table.clone(), column, field, other });
+            return Err(CatalogProblem::SameColumn { table: table.to_string(), column, field, other });
         }
     }
     Ok(())

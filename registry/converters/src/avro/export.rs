@@ -187,7 +187,7 @@ impl AvroExporter {
         let metadata = [
             ("connect.doc", schema.doc.as_deref().map(Json::from)),
             ("connect.version", schema.version.map(Json::number)),
-            ("connect.parameters", Some(parameters).filter(|_| !schema.parameters.is_empty())),
+            ("connect.parameters", (!schema.parameters.is_empty()).then_some(parameters)),
             ("connect.default", field_default(schema)),
             ("connect.name", schema.name.as_deref().map(Json::from)),
             (

@@ -198,7 +198,7 @@ impl TopicScan {
         result
     }
 
-    fn rows(&self, key: &Key, row: Option<Row>) -> SmallVec<[AnswerRow; 1]> {
+    fn rows(&self, key: &Key, row: Option<Row>) -> SmallVec<AnswerRow, 1> {
         let mut rows = SmallVec::new();
         if let Some(mut row) = row {
             fill(&mut row, None, &self.problems);

@@ -121,10 +121,10 @@ fn hash(reading: u64, bytes: &[u8]) -> usize {
         let [low, high] = [product, product >> 64].map(|half| half & u128::from(u64::MAX));
         u64::try_from(low ^ high).unwrap_or_default()
     };
-    let words = bytes.chunks_exact(8);
-    let rest = words.remainder().iter().fold(1_u64, |rest, byte| (rest << 8) | u64::from(*byte));
-    let word = |bytes: &[u8]| bytes.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
-    mix(words.map(word).fold(reading.wrapping_add(MULTIPLIER), mix), rest) as usize
+    let (words, remainder) = bytes.as_chunks();
+    let rest = remainder.iter().fold(1_u64, |rest, byte| (rest << 8) | u64::from(*byte));
+    let words = words.iter().map(|word| u64::from_le_bytes(*word));
+    mix(words.fold(reading.wrapping_add(MULTIPLIER), mix), rest) as usize
 }
 
 impl SourceSerde {

@@ -35,7 +35,7 @@ impl BoundAggregate {
         &self,
         row: &[Value],
         failures: &dyn Fn(&EvaluationError),
-    ) -> Result<SmallVec<[Value; 2]>, EvaluationError> {
+    ) -> Result<SmallVec<Value, 2>, EvaluationError> {
         self.columns.iter().map(|column| column.evaluate_watched(row, failures)).collect()
     }
 }

@@ -3,7 +3,7 @@
 
 use std::cell::{Cell, OnceCell};
 
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use tidemill_sql_core::value::Value;
 
 use super::scope::{Compiled, Frame};
@@ -11,7 +11,7 @@ use crate::ast::{Expression, ExpressionKind};
 use crate::functions::EvaluationError;
 
 /// The cached results of repeated calls for one row.
-pub(crate) type CallCache = SmallVec<[OnceCell<Value>; 4]>;
+pub(crate) type CallCache = SmallVec<OnceCell<Value>, 4>;
 
 /// Maximum number of distinct calls tracked. The search is quadratic, and a statement may have thousands.
 const MAX_TRACKED_CALLS: usize = 100;
@@ -62,7 +62,7 @@ fn collect<'a>(expression: &'a Expression, calls: &mut Vec<(&'a Expression, bool
 
 /// Returns an empty cache for a new row.
 pub(crate) fn empty_call_cache(repeated: usize) -> CallCache {
-    smallvec![OnceCell::new(); repeated]
+    std::iter::repeat_n(OnceCell::new(), repeated).collect()
 }
 
 impl Compiled {

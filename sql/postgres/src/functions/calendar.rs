@@ -201,7 +201,7 @@ fn interval_field(name: &str, interval: Interval) -> Option<Numeric> {
 fn timestamp_field(call: &Call<'_>, name: &str, micros: i64) -> Outcome<Option<Numeric>> {
     let zone = zone_of(call, 1);
     let local = zone.to_local(micros)?;
-    let offset = Some(zone.offset_at(micros)).filter(|_| *call.kind(1) == SqlType::TIMESTAMPTZ);
+    let offset = (*call.kind(1) == SqlType::TIMESTAMPTZ).then(|| zone.offset_at(micros));
     Ok(match name {
         "epoch" => Some(scaled(micros, 6)),
         "timezone" => offset.map(|offset| (offset / SECOND).into()),
@@ -223,7 +223,7 @@ fn field(call: &Call<'_>) -> Outcome<Option<Numeric>> {
         SqlType::EXACT_TIME => time_field(unit, call.micros(1)?),
         SqlType::Date if call.name() == "extract" => {
             let days = i64::from(call.days(1));
-            infinity = Some(days).filter(|_| !timestamp::is_finite_date(call.days(1)));
+            infinity = (!timestamp::is_finite_date(call.days(1))).then_some(days);
             match name.as_str() {
                 "epoch" => Some((days * (DAY / SECOND)).into()),
                 "julian" => Some((days - FIRST_DAY).into()),

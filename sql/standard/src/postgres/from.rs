@@ -266,7 +266,7 @@ impl<'a> Binder<'a> {
                 && function
                     .alias
                     .is_some_and(|alias| alias.columns.len() <= 1 + usize::from(function.has_ordinality));
-            let Some(SqlType::Struct(declared)) = Some(&column.kind).filter(|_| !is_whole) else {
+            let Some(SqlType::Struct(declared)) = (!is_whole).then_some(&column.kind) else {
                 columns.push(NamedColumn::new(
                     if is_whole && name == "UNNEST" {
                         function.alias.map_or(name, |alias| &alias.name.value)

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use datafusion::common::Result;
 use datafusion::physical_expr::aggregate::{AggregateExprBuilder, AggregateFunctionExpr};
 use hashbrown::HashMap;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Decimal, Rounding, Value, nulls};
 use tidemill_sql_postgres::NumericSum;
@@ -49,7 +49,7 @@ impl AggregateCall {
 }
 
 /// The rows that a call applies, with their weights.
-type WeightedRows<'a> = SmallVec<[(&'a [Value], i64); 8]>;
+type WeightedRows<'a> = SmallVec<(&'a [Value], i64), 8>;
 
 /// A compiled call.
 #[derive(Clone)]
@@ -235,7 +235,7 @@ impl Accumulator {
         let sum = own.elements().get(1..).unwrap_or_default();
         let values = || rows.iter().map(|(row, weight)| (&row[self.columns[0]], *weight));
         let is_average = self.call.function == Function::Avg;
-        let mut state: SmallVec<[Value; 3]> = smallvec![Value::Bigint(count), Value::Null];
+        let mut state: SmallVec<Value, 3> = SmallVec::from([Value::Bigint(count), Value::Null]);
         let result = match self.call.result.kind {
             _ if self.call.function == Function::Count => Some(Value::Bigint(count)),
             SqlType::Double => {

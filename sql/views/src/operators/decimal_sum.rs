@@ -4,7 +4,7 @@
 //! that the decimal lacks.
 
 use datafusion::arrow::datatypes::i256;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use tidemill_sql_core::value::{Decimal, Value};
 
 #[derive(Debug, Clone, Copy)]
@@ -38,9 +38,9 @@ impl DecimalSum {
     }
 
     /// Returns the state of an aggregate call: the number of values, followed by the stored form of the sum.
-    pub(super) fn to_state(self, count: i64) -> SmallVec<[Value; 3]> {
+    pub(super) fn to_state(self, count: i64) -> SmallVec<Value, 3> {
         let low = self.unscaled.as_i128();
-        let mut state = smallvec![Value::Bigint(count), Value::Decimal(Decimal::new(low, self.scale))];
+        let mut state = SmallVec::from([Value::Bigint(count), Value::Decimal(Decimal::new(low, self.scale))]);
         let (_, carry) = self.unscaled.wrapping_sub(i256::from_i128(low)).to_parts();
         if carry != 0 {
             state.push(Value::Bigint(i64::try_from(carry).unwrap_or(i64::MAX)));

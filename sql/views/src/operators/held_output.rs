@@ -15,7 +15,7 @@ use crate::encoding::are_equal;
 const MAX_GROUPS: usize = 4_096;
 
 /// The output rows of one group.
-pub(super) type GroupRows = SmallVec<[Row; 1]>;
+pub(super) type GroupRows = SmallVec<Row, 1>;
 
 #[derive(Clone)]
 struct HeldGroup {

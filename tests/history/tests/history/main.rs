@@ -6,8 +6,6 @@
 //! * `verdicts`: checks valid, mutated and fixed example histories;
 //! * `format`: tests the file format.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-
 mod format;
 mod model;
 mod mutations;

@@ -103,7 +103,7 @@ impl Migration<'_> {
             return Ok(());
         }
         Err(CatalogError::Record(CatalogProblem::OtherType {
-            table: self.name.clone(),
+            table: self.name.to_string(),
             column: existing.name.clone(),
             column_type: existing.full_type.clone(),
             source_type: type_name,

@@ -309,7 +309,8 @@ impl Fields {
         mut read: impl FnMut(&Field, usize, &mut JsonCursor<'_>) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
         // A bit for each field.
-        let mut are_exact: SmallVec<[u64; 1]> = SmallVec::from_elem(0, self.fields.len().div_ceil(64));
+        let mut are_exact: SmallVec<u64, 1> =
+            std::iter::repeat_n(0, self.fields.len().div_ceil(64)).collect();
         let mut next = 0;
         reader.object(|reader| {
             let FieldMatch { exact, other } = self.meant(reader, next)?;

@@ -4,7 +4,7 @@ use std::iter;
 use std::ops::Range;
 
 use regex_automata::Input;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::super::signature::EvaluationError;
 
@@ -17,7 +17,7 @@ pub(in crate::functions) enum Pattern {
 }
 
 /// Byte ranges of the whole match, followed by those of its capture groups.
-pub(super) type MatchRanges = SmallVec<[Option<Range<usize>>; 3]>;
+pub(super) type MatchRanges = SmallVec<Option<Range<usize>>, 3>;
 
 impl Pattern {
     pub(in crate::functions) fn compile(pattern: &str) -> Result<Self, EvaluationError> {
@@ -75,7 +75,7 @@ impl Pattern {
     fn find(&self, text: &str, start: usize, groups: usize) -> Result<Option<MatchRanges>, EvaluationError> {
         match self {
             Self::Plain(regex) => {
-                let mut slots: SmallVec<[_; 6]> = smallvec![None; 2 * (groups + 1)];
+                let mut slots: SmallVec<_, 6> = std::iter::repeat_n(None, 2 * (groups + 1)).collect();
                 let found = regex.search_slots(&Input::new(text).range(start..), &mut slots);
                 let bounds = slots.as_chunks().0.iter();
                 Ok(found.map(|_| {
