@@ -53,11 +53,11 @@ static void set(rd_kafka_conf_t *conf, const char *key, const char *value) {
 }
 
 static void produce(rd_kafka_t *client, const char *topic, long records, size_t size) {
-    rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, NULL);
+    rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, nullptr);
     char *value = malloc(size);
     memset(value, 'x', size);
     for (long sent = 0; sent < records;) {
-        if (rd_kafka_produce(handle, 0, RD_KAFKA_MSG_F_COPY, value, size, NULL, 0, NULL) == 0) {
+        if (rd_kafka_produce(handle, 0, RD_KAFKA_MSG_F_COPY, value, size, nullptr, 0, nullptr) == 0) {
             sent++;
             if (sent % 1000 == 0)
                 rd_kafka_poll(client, 0);
@@ -107,14 +107,14 @@ static void check(const char *what, rd_kafka_error_t *error) {
 
 /* One transaction after the other; each is timed from its begin to the answer to its commit. */
 static void transact(rd_kafka_t *client, const char *topic, long records, size_t size) {
-    rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, NULL);
+    rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, nullptr);
     char *value = malloc(size);
     memset(value, 'x', size);
     for (long sent = 0; sent < records; sent += RECORDS_PER_TRANSACTION) {
         double begun = now();
         check("begin_transaction", rd_kafka_begin_transaction(client));
         for (int i = 0; i < RECORDS_PER_TRANSACTION; i++)
-            if (rd_kafka_produce(handle, 0, RD_KAFKA_MSG_F_COPY, value, size, NULL, 0, NULL) != 0)
+            if (rd_kafka_produce(handle, 0, RD_KAFKA_MSG_F_COPY, value, size, nullptr, 0, nullptr) != 0)
                 failed++;
         check("commit_transaction", rd_kafka_commit_transaction(client, 60000));
         taken[taken_count++] = (unsigned)((now() - begun) * 1e6);
@@ -140,7 +140,7 @@ static void *arrive(void *argument) {
     char error[512];
     rd_kafka_t *client = rd_kafka_new(RD_KAFKA_CONSUMER, conf, error, sizeof error);
     if (!client)
-        fail(error, NULL);
+        fail(error, nullptr);
     rd_kafka_topic_partition_list_t *assignment = rd_kafka_topic_partition_list_new(1);
     rd_kafka_topic_partition_list_add(assignment, wanted->topic, 0)->offset = RD_KAFKA_OFFSET_BEGINNING;
     rd_kafka_assign(client, assignment);
@@ -148,7 +148,7 @@ static void *arrive(void *argument) {
     double deadline = now() + 120;
     for (long seen = 0; seen < wanted->records;) {
         if (now() > deadline)
-            fail("the records did not arrive", NULL);
+            fail("the records did not arrive", nullptr);
         rd_kafka_message_t *message = rd_kafka_consumer_poll(client, 100);
         if (!message)
             continue;
@@ -163,15 +163,15 @@ static void *arrive(void *argument) {
     }
     rd_kafka_consumer_close(client);
     rd_kafka_destroy(client);
-    return NULL;
+    return nullptr;
 }
 
 /* Sends ten records each millisecond. A late one counts from when it was due, not from when it was sent. */
 static void paced(rd_kafka_t *client, const char *bootstrap, const char *topic, long records, size_t size) {
     struct arrivals wanted = {bootstrap, topic, records};
     pthread_t reader;
-    pthread_create(&reader, NULL, arrive, &wanted);
-    rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, NULL);
+    pthread_create(&reader, nullptr, arrive, &wanted);
+    rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, nullptr);
     size = size < sizeof(double) ? sizeof(double) : size;
     char *value = malloc(size);
     memset(value, 'x', size);
@@ -183,15 +183,15 @@ static void paced(rd_kafka_t *client, const char *bootstrap, const char *topic, 
             double left = due - now();
             if (left > 0) {
                 struct timespec pause = {0, (long)(left * 1e9)};
-                nanosleep(&pause, NULL);
+                nanosleep(&pause, nullptr);
             }
             rd_kafka_poll(client, 0);
         }
-        if (rd_kafka_produce(handle, 0, RD_KAFKA_MSG_F_COPY, value, size, NULL, 0, NULL) != 0)
-            fail("produce", NULL);
+        if (rd_kafka_produce(handle, 0, RD_KAFKA_MSG_F_COPY, value, size, nullptr, 0, nullptr) != 0)
+            fail("produce", nullptr);
     }
     rd_kafka_flush(client, 120000);
-    pthread_join(reader, NULL);
+    pthread_join(reader, nullptr);
     free(value);
     rd_kafka_topic_destroy(handle);
 }
@@ -205,31 +205,31 @@ static void delivered_steadily(rd_kafka_t *client, const rd_kafka_message_t *mes
 }
 
 static void steady(rd_kafka_t *client, const char *topic, long records, size_t size) {
-    rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, NULL);
+    rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, nullptr);
     char *value = calloc(1, size);
     for (long sent = 1; sent <= records; sent++) {
-        if (rd_kafka_produce(handle, 0, RD_KAFKA_MSG_F_COPY, value, size, NULL, 0, NULL) != 0)
-            fail("produce", NULL);
+        if (rd_kafka_produce(handle, 0, RD_KAFKA_MSG_F_COPY, value, size, nullptr, 0, nullptr) != 0)
+            fail("produce", nullptr);
         if (sent == STEADY_AFTER_RECORDS) {
             rd_kafka_flush(client, 60000);
             puts("steady");
             fflush(stdout);
         }
-        nanosleep(&(struct timespec){0, 10000000}, NULL);
+        nanosleep(&(struct timespec){0, 10000000}, nullptr);
         rd_kafka_poll(client, 0);
     }
     if (rd_kafka_flush(client, 100000))
-        fail("the records were not acknowledged", NULL);
+        fail("the records were not acknowledged", nullptr);
     free(value);
     rd_kafka_topic_destroy(handle);
 }
 
 static void single(rd_kafka_t *client, const char *topic, long records, size_t size) {
-    rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, NULL);
+    rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, nullptr);
     char *value = calloc(1, size);
     for (long sent = 0; sent < records; sent++) {
-        if (rd_kafka_produce(handle, 0, RD_KAFKA_MSG_F_COPY, value, size, NULL, 0, NULL) != 0)
-            fail("produce", NULL);
+        if (rd_kafka_produce(handle, 0, RD_KAFKA_MSG_F_COPY, value, size, nullptr, 0, nullptr) != 0)
+            fail("produce", nullptr);
         while (rd_kafka_poll(client, 1000) == 0)
             continue;
     }

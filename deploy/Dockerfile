@@ -1,10 +1,10 @@
 # Build from the root of the repository: docker build -f deploy/Dockerfile -t tidemill:0.1.0 .
-FROM node:22-bookworm-slim AS pages
+FROM node:26-trixie-slim AS pages
 WORKDIR /source
 COPY console/web .
 RUN npm ci && npm run build
 
-FROM rust:1.95.0-bookworm AS binary
+FROM rust:1.100.1-trixie AS binary
 WORKDIR /source
 COPY rust-toolchain.toml .
 COPY scripts/setup scripts/setup
@@ -14,7 +14,7 @@ COPY --from=pages /source/dist console/web/dist
 RUN ROCKSDB_COMPILE=1 RUSTFLAGS="" cargo build --release --locked -p tidemill && install -d -o 1000 -g 1000 /data
 
 # It has the C and C++ runtimes and the CA certificates, and no shell.
-FROM gcr.io/distroless/cc-debian12:nonroot
+FROM gcr.io/distroless/cc-debian13:nonroot
 COPY --from=binary /source/target/release/tidemill /usr/local/bin/tidemill
 COPY --from=binary --chown=1000:1000 /data /var/lib/tidemill
 USER 1000:1000

@@ -1,4 +1,4 @@
-// ESLint's recommended rules for Node.js scripts. Both modules are dependencies of the ESLint that lint-scripts installs.
+// ESLint's recommended rules for Node.js scripts. ESLint and both modules are those of console/web.
 "use strict";
 
 const js = require("@eslint/js");

@@ -15,7 +15,7 @@
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>connect-runtime</artifactId>
-          <version>4.3.1</version>
+          <version>4.3.2</version>
         </dependency>
         <dependency>
           <groupId>org.slf4j</groupId>
@@ -30,7 +30,7 @@
         <dependency>
           <groupId>io.debezium</groupId>
           <artifactId>debezium-connector-postgres</artifactId>
-          <version>3.7.1.Final</version>
+          <version>3.8.0.Final</version>
         </dependency>
       </dependencies>
     </profile>

@@ -20,7 +20,7 @@ import cache  # noqa: E402
 from broker import Broker  # noqa: E402
 from differences import Differences  # noqa: E402
 
-VERSION = "3.7.1.Final"
+VERSION = "3.8.0.Final"
 # Twenty connectors start at once.
 PATIENCE_SECONDS = 300
 COMMON = {

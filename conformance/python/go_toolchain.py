@@ -10,9 +10,9 @@ from pathlib import Path
 
 from cache import SuiteMissing, root
 
-# The `go` line of go/go.mod, which the current sarama dictates.
-MINIMUM = (1, 26)
-DOWNLOAD = "go1.27.3"
+# The `go` line of go/go.mod.
+MINIMUM = (1, 27)
+DOWNLOAD = "go1.27.5"
 FIRST_WITH_GOTOOLCHAIN = (1, 21)
 
 

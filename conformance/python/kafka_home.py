@@ -7,7 +7,7 @@ from pathlib import Path
 
 import cache
 
-NAME = "kafka-4.3.1"
+NAME = "kafka-4.3.2"
 POM = Path(__file__).resolve().parent.parent / "java" / "pom.xml"
 # A tool lives for a second or two: compiling it well and collecting in parallel would cost more than it brings.
 JAVA = "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xshare:auto"
@@ -39,7 +39,7 @@ def folder():
 
 def fill(home):
     """Fetches the jars and writes a script of our own for each tool."""
-    print("conformance: fetching Apache Kafka 4.3.1's tools from Maven Central", flush=True)
+    print("conformance: fetching Apache Kafka 4.3.2's tools from Maven Central", flush=True)
     libs, scripts = home / "libs", home / "bin"
     scripts.mkdir()
     command = ["mvn", "-q", "-B", "-f", str(POM), "dependency:copy-dependencies", f"-DoutputDirectory={libs}"]

@@ -13,7 +13,7 @@ import kafka_home
 from outcome import FAIL, PASS, SKIP, Outcome, one_line
 
 SUITE = "kafka-python"
-VERSION = "3.0.12"
+VERSION = "3.0.13"
 # Beside this client's table of versions: it does not ask the broker but sends what Kafka of this version knows.
 KAFKA_VERSION = "4.3"
 LIMIT_SECONDS = 900

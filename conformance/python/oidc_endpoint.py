@@ -25,7 +25,7 @@ def assertion_algorithm(assertion: str) -> str:
 
 
 class Handler(BaseHTTPRequestHandler):
-    server: "OidcEndpoint"
+    server: OidcEndpoint
 
     def do_POST(self) -> None:
         """Serves the client credentials grant and the JWT bearer grant."""

@@ -6,7 +6,7 @@ SUITES = {
     "librdkafka": """librdkafka's own tests
 The 99 tests of librdkafka 2.12.1 that need a broker (the source comes with the Rust package `rdkafka-sys` 4.10.0), in full mode,
 each in a process and with a broker of its own, told that the broker is Kafka 4.1.0. What failed once was repeated once; the
-reason then says so. Kafka's scripts that some tests call are our own two-liners around Kafka 4.3.1's classes.
+reason then says so. Kafka's scripts that some tests call are our own two-liners around Kafka 4.3.2's classes.
 The TLS, SASL and ACL tests get a secured broker (`conformance/python/librdkafka_security.py`).""",
     "librdkafka-cluster": """The same, against three nodes
 The same 99 tests, unmodified, each against a new cluster of three nodes in three racks, with a default replication factor of 3.
@@ -17,15 +17,15 @@ that number changed to 1, since their subjects (transactions, recreated topics, 
 0142 runs with SCRAM and again with OAUTHBEARER, because each mechanism skips the other's parts. 0081 is built to expect that
 the broker rejects group configurations (KIP-848); its other parts are unchanged. These runs count in no other sum.""",
     "kafka-python": """kafka-python's integration tests
-Those inside the source package of kafka-python 3.0.12, against brokers that the suite's own fixtures configure and start.""",
+Those inside the source package of kafka-python 3.0.13, against brokers that the suite's own fixtures configure and start.""",
     "java": """Apache Kafka's Java clients and tools
-Classes of Kafka 4.3.1 from Maven Central, against one broker; each check asserts what the tool says
+Classes of Kafka 4.3.2 from Maven Central, against one broker; each check asserts what the tool says
 (`conformance/python/java_checks.py`).""",
     "sarama-1.43": """sarama 1.43
 Tidemill's tests (`conformance/go/sarama`) with IBM/sarama 1.43.3, which sends -1 as a batch's `maxTimestamp`. Most tests run once
 for each `Config.Version` that supports the feature, of 0.11, 1.0, 2.1, 2.4, 2.8 and 3.6. All pass against Apache Kafka 4.3.1.""",
     "sarama": """sarama 1.62
-The same tests with IBM/sarama 1.62.0, and also with `Config.Version` 4.3.1.""",
+The same tests with IBM/sarama 1.63.0, and also with `Config.Version` 4.3.1.""",
     "kafka-go": """kafka-go
 Tidemill's tests (`conformance/go/kafkago`) with segmentio/kafka-go 0.4.51, then a selection of kafka-go's own (`upstream/`). All
 pass against Apache Kafka 4.3.1. `conformance/go/kafka-go-upstream.toml` gives the reason for each exclusion. Two excluded

@@ -11,7 +11,7 @@ DELAY_SECONDS = 0.1
 
 
 class Handler(BaseRequestHandler):
-    server: "SlowRelay"
+    server: SlowRelay
 
     def handle(self) -> None:
         time.sleep(DELAY_SECONDS)

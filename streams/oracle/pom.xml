@@ -6,7 +6,7 @@
   <artifactId>streams-oracle</artifactId>
   <version>1</version>
   <properties>
-    <kafka.version>4.3.1</kafka.version>
+    <kafka.version>4.3.2</kafka.version>
   </properties>
   <dependencies>
     <dependency>

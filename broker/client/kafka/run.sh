@@ -2,7 +2,7 @@
 # Runs the client's integration tests against Apache Kafka: scripts/kafka fetches it and starts a temporary KRaft
 # node on a free port of the loopback interface; then the tests, then it stops. Arguments go to the test binary.
 #
-# Needs bash, java 17 or later, mvn and cargo. TIDEMILL_KAFKA_LIBS names a folder to keep the jars in.
+# Needs bash, java 25, mvn and cargo. TIDEMILL_KAFKA_LIBS names a folder to keep the jars in.
 set -euo pipefail
 
 script=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../../scripts" && pwd)/kafka

@@ -47,6 +47,6 @@ class Database:
         rows: list[dict[str, Any]] = json.loads(self.execute(f"SELECT coalesce(json_agg(r), '[]') FROM ({query}) r"))
         return rows
 
-    def create_database(self, name: str) -> "Database":
+    def create_database(self, name: str) -> Database:
         self.execute(f"CREATE DATABASE {name} STRATEGY FILE_COPY")
         return Database(self.port, name)

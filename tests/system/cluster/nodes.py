@@ -43,7 +43,7 @@ class Node(Server):
 
     def __init__(
         self,
-        cluster: "Cluster",
+        cluster: Cluster,
         node_id: int,
         directory: Path,
         roles: str,
@@ -157,7 +157,7 @@ class Cluster:
         self.client_options: list[str] = []
 
     @classmethod
-    def of(cls, size: int, settings: Settings | None = None, name: str = "cluster") -> "Cluster":
+    def of(cls, size: int, settings: Settings | None = None, name: str = "cluster") -> Cluster:
         """Returns a cluster of voters with both roles and ids from 1. They are not started."""
         cluster = cls(settings, name)
         for node_id in range(1, size + 1):
@@ -209,7 +209,7 @@ class Cluster:
         bootstrap = ",".join(node.address for node in self.live_nodes if node.is_broker)
         return run(TIDEMILL, *arguments, "--bootstrap-server", bootstrap, *self.client_options, stdin=stdin)
 
-    def start(self) -> "Cluster":
+    def start(self) -> Cluster:
         """Starts every node that is not running, and waits until the cluster is healthy."""
         stopped = [node for node in self if not node.is_running]
         for node in stopped:

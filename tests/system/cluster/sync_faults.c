@@ -10,13 +10,13 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-static int must_fail(int descriptor) {
+static bool must_fail(int descriptor) {
     char name[PATH_MAX];
-    char pattern[PATH_MAX] = {0};
-    char path[PATH_MAX] = {0};
+    char pattern[PATH_MAX] = {};
+    char path[PATH_MAX] = {};
     snprintf(name, sizeof name, "%s/fail", getenv("SYNC_FAULTS"));
     int file = open(name, O_RDONLY);
-    if (file < 0) return 0;
+    if (file < 0) return false;
     ssize_t length = read(file, pattern, sizeof pattern - 1);
     close(file);
     snprintf(name, sizeof name, "/proc/self/fd/%d", descriptor);

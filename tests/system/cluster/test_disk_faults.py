@@ -45,7 +45,8 @@ class DiskFaultTest(RepairCase):
         """A node's syncs depend on the files `hang`, `slow` and `fail` in its directory; see sync_faults.c."""
         cluster = self.define(3, settings)
         library = cluster.directory / "sync_faults.so"
-        output_of("cc", "-shared", "-fPIC", "-Wall", "-Werror", "-o", library, Path(__file__).with_name("sync_faults.c"))
+        source = Path(__file__).with_name("sync_faults.c")
+        output_of("cc", "-std=c23", "-shared", "-fPIC", "-Wall", "-Werror", "-o", library, source)
         for node in cluster:
             node.command = ["env", f"LD_PRELOAD={library}", f"SYNC_FAULTS={node.directory}", *node.command]
         cluster.start()

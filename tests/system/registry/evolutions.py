@@ -38,7 +38,7 @@ CATEGORIES = {
 class Type:
     kind: str
     name: str = ""
-    element: "Type | None" = None
+    element: Type | None = None
     fields: list = field(default_factory=list)
     branches: list = field(default_factory=list)
     symbols: list = field(default_factory=list)

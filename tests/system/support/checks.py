@@ -3,9 +3,6 @@
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 # The default of every wait, in seconds. Only a failing test waits this long, so it allows for an overloaded machine.
 TIMEOUT = 120
@@ -22,7 +19,7 @@ def require(condition: object, message: object) -> None:
         raise CheckFailed(message)
 
 
-def eventually(assertion: Callable[[], T], timeout: float = TIMEOUT) -> T:
+def eventually[T](assertion: Callable[[], T], timeout: float = TIMEOUT) -> T:
     """Calls `assertion` until it stops raising CheckFailed, and returns its result.
 
     The interval grows with the elapsed time, so short waits end promptly and long ones use little CPU time.

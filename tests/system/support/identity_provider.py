@@ -66,7 +66,7 @@ class SigningKey:
 
 
 class Handler(BaseHTTPRequestHandler):
-    server: "IdentityProvider"
+    server: IdentityProvider
 
     def do_GET(self) -> None:
         self.respond(200, self.server.jwks)

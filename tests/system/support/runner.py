@@ -11,14 +11,11 @@ import tempfile
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from system.support import tools
 from system.support.checks import CheckFailed, require
 from system.support.commands import DIE_WITH_PARENT
 from system.support.files import CACHE, RUN_DIRECTORY_VARIABLE, SYSTEM, TIDEMILL, discard_directory
-
-T = TypeVar("T")
 
 
 def programs(*names: str) -> list[Callable[[], object]]:
@@ -110,7 +107,7 @@ def select_modules(suites: Sequence[str], is_slow: bool) -> list[Path]:
     return list(dict.fromkeys(modules))
 
 
-def entries_for(modules: Sequence[Path], table: Mapping[str, list[T]]) -> list[T]:
+def entries_for[T](modules: Sequence[Path], table: Mapping[str, list[T]]) -> list[T]:
     keys = [key for key in table if any(module.is_relative_to(SYSTEM / key) for module in modules)]
     return list(dict.fromkeys(entry for key in keys for entry in table[key]))
 

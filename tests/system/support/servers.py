@@ -15,7 +15,7 @@ from system.support.checks import TIMEOUT, CheckFailed, eventually, require
 from system.support.commands import DIE_WITH_PARENT, Variables, environment_with
 from system.support.files import SCRIPTS, TIDEMILL, new_directory
 
-_launched: list["Server"] = []
+_launched: list[Server] = []
 
 
 @atexit.register

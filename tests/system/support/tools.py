@@ -17,21 +17,24 @@ from system.support.files import CACHE, EXAMPLES, SCRIPTS, SYSTEM, TIDEMILL
 
 INSTALL_TIMEOUT = 1800
 DEBIAN_PACKAGES = {
-    "cc": "gcc",
     "curl": "curl",
     "ip": "iproute2",
-    "java": "default-jdk-headless",
-    "javac": "default-jdk-headless",
     "jq": "jq",
-    "mvn": "maven",
-    "node": "nodejs",
-    "npm": "npm",
     "openssl": "openssl",
     "prometheus": "prometheus",
     "setpriv": "util-linux",
     "systemd-analyze": "systemd",
     "unshare": "util-linux",
     "unzip": "unzip",
+}
+# Debian's releases of these are too old. The user installs them, and scripts/setup checks their versions.
+TOOLCHAIN_PACKAGES = {
+    "cc": "gcc",
+    "java": "openjdk",
+    "javac": "openjdk",
+    "mvn": "maven",
+    "node": "nodejs",
+    "npm": "nodejs",
 }
 # Debian has no Helm, and its Docker Compose is too old.
 CONDA_PACKAGES = {
@@ -40,9 +43,11 @@ CONDA_PACKAGES = {
     "prometheus": "prometheus=2.34.0",
 }
 AVRO_ARTIFACTS = [
-    "org.apache.avro:avro:1.12.0",
-    *(f"com.fasterxml.jackson.core:jackson-{name}:2.17.2" for name in ["annotations", "core", "databind"]),
-    "org.slf4j:slf4j-api:2.0.13",
+    "org.apache.avro:avro:1.12.2",
+    "com.fasterxml.jackson.core:jackson-annotations:2.23",
+    "com.fasterxml.jackson.core:jackson-core:2.23.1",
+    "com.fasterxml.jackson.core:jackson-databind:2.23.1",
+    "org.slf4j:slf4j-api:2.0.20",
 ]
 
 
@@ -104,11 +109,13 @@ def node_modules() -> Path:
 
 @functools.cache
 def program(name: str) -> Path:
-    """Returns the program of a Debian package, or else that of a conda-forge package."""
+    """Returns the program of a Debian package or a toolchain, or else that of a conda-forge package."""
     found = shutil.which(name, path=f"{os.environ['PATH']}:/usr/sbin")
     if found and name in DEBIAN_PACKAGES:
         return Path(found)
     remedies = [f"apt-get install {DEBIAN_PACKAGES[name]}"] if name in DEBIAN_PACKAGES else []
+    if name in TOOLCHAIN_PACKAGES:
+        remedies.append(f"micromamba install -c conda-forge {TOOLCHAIN_PACKAGES[name]}")
     cause = ""
     if package := CONDA_PACKAGES.get(name):
         result = _run(SCRIPTS / "conda-package", *package.split("="))
@@ -142,7 +149,7 @@ def kafka_classpath() -> str:
 
 
 def mirror_maker_classpath() -> str:
-    artifacts = [f"org.apache.kafka:{name}:4.3.1" for name in ["connect-mirror", "connect-mirror-client"]]
+    artifacts = [f"org.apache.kafka:{name}:4.3.2" for name in ["connect-mirror", "connect-mirror-client"]]
     return f"{kafka_classpath()}:{_maven_classpath(*artifacts)}"
 
 
@@ -163,7 +170,7 @@ def avro_classpath() -> str:
 
 
 def streams_and_debezium_classpath() -> str:
-    return f"{kafka_classpath()}:{_maven_classpath('io.debezium:debezium-connector-common:3.7.1.Final')}"
+    return f"{kafka_classpath()}:{_maven_classpath('io.debezium:debezium-connector-common:3.8.0.Final')}"
 
 
 def jdbc_classpath() -> str:

@@ -73,7 +73,7 @@ def compare(actual, expected):
     actual = _in_order(actual)
     expected = _in_order(expected)
     for one, other in zip(actual, expected, strict=False):
-        if len(one) != len(other) or not all(map(_is_same, one, other)):
+        if len(one) != len(other) or not all(map(_is_same, one, other, strict=True)):
             raise CheckFailed(f"{len(actual)} rows, expected {len(expected)}; found {one} in place of {other}")
     require(len(actual) == len(expected), f"{len(actual)} rows, expected {len(expected)}")
 

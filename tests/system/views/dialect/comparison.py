@@ -50,7 +50,7 @@ def _rounded(result):
     def cell(value, oid):
         return f"{float(value) + 0:.{FLOAT_DIGITS}g}" if value and oid in FLOATS else value
 
-    return [tuple(map(cell, row, result.types)) for row in result.rows]
+    return [tuple(map(cell, row, result.types, strict=True)) for row in result.rows]
 
 
 def require_same(actual, expected, is_ordered=False):
