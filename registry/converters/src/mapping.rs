@@ -87,7 +87,17 @@ impl<T> Expansion<T> {
 
     /// Accounts for a copy of a text of the schema.
     pub(crate) fn count_text(&mut self, text: &str) -> Result<(), InvalidSchema> {
-        self.text_bytes += text.len();
+        self.count_bytes(text.len())
+    }
+
+    /// Accounts for a copy of a field, which shares its name and type with the original.
+    #[cfg(feature = "json-schema")]
+    pub(crate) fn count_field(&mut self) -> Result<(), InvalidSchema> {
+        self.count_bytes(size_of::<Field>())
+    }
+
+    fn count_bytes(&mut self, count: usize) -> Result<(), InvalidSchema> {
+        self.text_bytes += count;
         if self.text_bytes > MAX_TEXT_MEBIBYTES << 20 {
             let message = format!("the schema expands to more than {MAX_TEXT_MEBIBYTES} MiB of text");
             return Err(InvalidSchema::new(message));

@@ -184,6 +184,19 @@ fn a_json_record_that_defaults_expand_too_far_is_invalid() {
 }
 
 #[test]
+fn a_schema_that_merges_a_large_property_too_often_is_rejected() {
+    let list = |item: fn(usize) -> String| (0..4_000).map(item).collect::<Vec<_>>().join(",");
+    let symbols = format!(r#"{{"enum":[{}]}}"#, list(|number| format!(r#""s{number}""#)));
+    let fields = format!(r#"{{"properties":{{{}}}}}"#, list(|number| format!(r#""p{number}":{{}}"#)));
+    let others = list(|_| r#"{"properties":{"a":{"properties":{"b":{}}}}}"#.to_owned());
+    for large in [symbols, fields] {
+        let schema = format!(r#"{{"allOf":[{{"properties":{{"a":{large}}}}},{others}]}}"#);
+        let error = decoder(SchemaType::Json, &schema).err();
+        assert_eq!(error.as_deref(), Some("the schema expands to more than 128 MiB of text"));
+    }
+}
+
+#[test]
 fn a_schema_that_repeats_a_long_text_too_often_is_rejected() {
     let text = "x".repeat(200_000);
     let uses = |format: fn(usize) -> String| (1..=700).map(format).collect::<Vec<_>>();

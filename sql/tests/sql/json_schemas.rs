@@ -274,6 +274,11 @@ fn an_absent_property_gets_its_default_whatever_the_shape_of_its_schema() {
         (json!({ "type": "integer", "default": "many" }), "INT", json!(null)),
         (json!({ "enum": ["x", "y"], "default": "z" }), "STRING", json!(null)),
         (
+            json!({ "oneOf": [{ "enum": ["x", "y"] }, typed("integer")], "default": "z" }),
+            "STRING",
+            json!(null),
+        ),
+        (
             json!({ "type": "integer", "connect.parameters": { "tidemill.json.default": "x" } }),
             "INT",
             json!(null),
@@ -335,6 +340,21 @@ fn a_union_column_prefers_the_field_that_holds_the_defaults() {
 }
 
 #[test]
+fn an_unfit_default_does_not_move_a_value_to_a_union_field_without_that_default() {
+    let fixture = start();
+    let size = object(json!({ "a": typed("integer"), "w": { "type": "string", "default": "auto" } }));
+    let schema = object(json!({ "s": { "oneOf": [size, typed("string")] } }));
+    let field = |position: usize| format!("IO.CONFLUENT.CONNECT.JSON.ONEOF.FIELD.{position}");
+    for (number, other) in ["STRING", "STRUCT<a INT>", "STRUCT<a STRING>"].iter().enumerate() {
+        let columns = format!("(s STRUCT<`{}` STRUCT<a INT, w INT>, `{}` {other}>)", field(0), field(1));
+        let found = row(&fixture, &format!("t{number}"), &schema, &json!({ "s": { "a": 1 } }), &columns);
+        assert_eq!(found, json!([{ field(0): { "A": 1, "W": null }, field(1): null }]), "{other}");
+        let warnings = fixture.server.warnings(&format!("SELECT * FROM t{number};"));
+        assert!(warnings.contains("W has NULL for an absent property"), "{warnings}");
+    }
+}
+
+#[test]
 fn a_default_does_not_change_the_type_of_a_merged_property() {
     let fixture = start();
     let decimal = json!({
@@ -343,10 +363,13 @@ fn a_default_does_not_change_the_type_of_a_merged_property() {
         "connect.type": "bytes",
         "connect.parameters": { "scale": "2" },
     });
-    let branches = json!([decimal, typed("boolean")]);
+    let flags = |flag| object(json!({ "flag": flag }));
+    let branches = json!([decimal, typed("boolean"), flags(typed("boolean"))]);
+    let set = json!({ "type": "boolean", "default": true });
     let with_defaults = [
         json!({ "oneOf": branches, "default": true }),
-        json!({ "oneOf": [decimal, { "type": "boolean", "default": true }] }),
+        json!({ "oneOf": [decimal, set, flags(typed("boolean"))] }),
+        json!({ "oneOf": [decimal, typed("boolean"), flags(set.clone())] }),
     ];
     for (number, property) in with_defaults.iter().enumerate() {
         let schema = json!({

@@ -10,14 +10,14 @@ use super::applicators::{
     any_part, certain_parts, choices, conditional_parts, declares_other_properties, defaults, has_properties,
 };
 use super::branches::has_type;
-use super::merging::{SubschemaRelation, is_opaque, is_scalar, merge_fields, merged, opaque};
-use super::{ADDITIONAL_PROPERTIES, EMBEDDED, ENUM, JSON_DEFAULT, decode, embedded};
+use super::merging::{MergedFields, SubschemaRelation, is_opaque, is_scalar, merged, opaque};
+use super::{ADDITIONAL_PROPERTIES, EMBEDDED, ENUM, JSON_DEFAULT, JsonExpansion, decode, embedded};
 use crate::Options;
 use crate::mapping::{Expansion, JSON_UNION, parameters_of};
 
 struct JsonSchemaImporter {
     options: Options,
-    expansion: Expansion<*const Json>,
+    expansion: JsonExpansion,
 }
 
 /// The role of a subschema.
@@ -37,7 +37,6 @@ struct Alternative<'a> {
 }
 
 /// The properties of an object, from all the subschemas that describe it.
-#[derive(Default)]
 struct ObjectProperties {
     fields: Vec<Field>,
     /// Whether a subschema that always applies has declared one of them.
@@ -83,15 +82,16 @@ fn is_closed(json: &Json) -> bool {
 }
 
 /// Returns the fields of a struct, or those of all the structs in a union.
-fn possible_fields(schema: &Schema) -> Vec<Field> {
+fn possible_fields(schema: &Schema, expansion: &mut JsonExpansion) -> Result<Vec<Field>, InvalidSchema> {
     if !schema.is_named(JSON_UNION) {
-        return schema.fields().to_vec();
+        return Ok(schema.fields().to_vec());
     }
-    let mut fields = Vec::new();
+    let mut fields = MergedFields::default();
     for member in schema.fields() {
-        merge_fields(&mut fields, &possible_fields(&member.schema), SubschemaRelation::Either);
+        let of_member = possible_fields(&member.schema, expansion)?;
+        fields.add(&of_member, SubschemaRelation::Either, expansion)?;
     }
-    fields
+    Ok(fields.into_fields())
 }
 
 fn is_null(alternative: &Alternative<'_>) -> bool {
@@ -103,7 +103,10 @@ impl JsonSchemaImporter {
         self.expansion.count()?;
         let mut imported = self.type_of(schema, role)?;
         // Decoding accepts a string that is not in an enum.
-        let is_allowed = |default: &&Json| !is_scalar(&imported) || has_type(default, &imported);
+        let is_allowed = |default: &&Json| match default {
+            Json::Object(_) | Json::Array(_) if !is_scalar(&imported) => true,
+            _ => has_type(default, &imported),
+        };
         if self.options.lists_defaults
             && let Some(default) =
                 defaults(schema).filter(is_allowed).find(|default| self.default(default, &imported).is_some())
@@ -294,38 +297,36 @@ impl JsonSchemaImporter {
     fn map(&mut self, schema: Subschema<'_>, values: Subschema<'_>) -> Result<SchemaKind, InvalidSchema> {
         let mut values = self.schema(values, SubschemaRole::Value)?;
         for (_, json) in schema.json.get("patternProperties").map_or(&[][..], Json::members) {
-            values = merged(
-                &values,
-                &self.schema(schema.child(json), SubschemaRole::Value)?,
-                SubschemaRelation::Either,
-            );
+            let of_pattern = self.schema(schema.child(json), SubschemaRole::Value)?;
+            values = merged(&values, &of_pattern, SubschemaRelation::Either, &mut self.expansion)?;
         }
         Ok(SchemaKind::Map(Arc::new(Schema::new(SchemaKind::String)), Arc::new(values)))
     }
 
     /// Returns the properties of `$ref` and `allOf`, then the schema's own, and then the conditional ones.
     fn properties(&mut self, schema: Subschema<'_>) -> Result<ObjectProperties, InvalidSchema> {
-        let mut properties = ObjectProperties::default();
-        let mut conditional = Vec::new();
+        let mut all = MergedFields::default();
+        let mut conditional = MergedFields::default();
+        let mut is_incomplete = declares_other_properties(schema.json);
         let certain = certain_parts(schema);
         let certain_count = certain.len();
         for (index, part) in certain.into_iter().chain(conditional_parts(schema)).enumerate() {
             let imported = self.schema(part, SubschemaRole::Object)?;
-            let fields = possible_fields(&imported);
-            properties.is_incomplete |= is_opaque(&imported)
+            let fields = possible_fields(&imported, &mut self.expansion)?;
+            is_incomplete |= is_opaque(&imported)
                 || any_part(part, declares_other_properties)
                 || fields.iter().any(|field| *field.name == *ADDITIONAL_PROPERTIES);
             if index < certain_count && !imported.is_named(JSON_UNION) {
-                merge_fields(&mut properties.fields, &fields, SubschemaRelation::Both);
+                all.add(&fields, SubschemaRelation::Both, &mut self.expansion)?;
             } else {
-                merge_fields(&mut conditional, &fields, SubschemaRelation::Either);
+                conditional.add(&fields, SubschemaRelation::Either, &mut self.expansion)?;
             }
         }
-        merge_fields(&mut properties.fields, &self.own_fields(schema)?, SubschemaRelation::Both);
-        properties.has_certain_field = !properties.fields.is_empty();
-        properties.is_incomplete |= declares_other_properties(schema.json);
-        merge_fields(&mut properties.fields, &conditional, SubschemaRelation::Sometimes);
-        Ok(properties)
+        let own = self.own_fields(schema)?;
+        all.add(&own, SubschemaRelation::Both, &mut self.expansion)?;
+        let has_certain_field = !all.is_empty();
+        all.add(&conditional.into_fields(), SubschemaRelation::Sometimes, &mut self.expansion)?;
+        Ok(ObjectProperties { fields: all.into_fields(), has_certain_field, is_incomplete })
     }
 
     /// Returns the properties under `properties`, in the order of `connect.index`.

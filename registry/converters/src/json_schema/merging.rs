@@ -3,12 +3,14 @@
 //! Structs are combined field by field, and arrays and maps by their elements. If no other type can hold every value that
 //! the subschemas allow, the result is JSON text.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use tidemill_connect_api::{Field, Schema, SchemaKind};
+use tidemill_schemas::InvalidSchema;
 
 use super::branches::has_type;
-use super::{CONDITIONAL, EMBEDDED, ENUM, JSON_DEFAULT, embedded};
+use super::{CONDITIONAL, EMBEDDED, ENUM, JSON_DEFAULT, JsonExpansion, embedded};
 use crate::mapping::{JSON_UNION, json_text, parse_json};
 
 /// The value of [`EMBEDDED`] for JSON text that stands for a known type, and not for a missing one.
@@ -43,14 +45,43 @@ pub(super) fn is_scalar(schema: &Schema) -> bool {
         && !matches!(schema.kind, SchemaKind::Array(_) | SchemaKind::Map(..) | SchemaKind::Struct(_))
 }
 
-/// Adds `others` to `fields`. A field that only a conditional subschema declares is optional.
-pub(super) fn merge_fields(fields: &mut Vec<Field>, others: &[Field], relation: SubschemaRelation) {
-    for other in others {
-        match fields.iter_mut().find(|field| field.name == other.name) {
-            Some(field) => field.schema = Arc::new(merged(&field.schema, &other.schema, relation)),
-            None if relation == SubschemaRelation::Both => fields.push(other.clone()),
-            None => fields.push(Field::new(&other.name, conditional(&other.schema))),
+/// The fields of a struct that several subschemas describe.
+#[derive(Default)]
+pub(super) struct MergedFields {
+    fields: Vec<Field>,
+    positions: HashMap<Arc<str>, usize>,
+}
+
+impl MergedFields {
+    /// Adds the fields of a subschema. A field that only a conditional subschema declares is optional.
+    pub(super) fn add(
+        &mut self,
+        others: &[Field],
+        relation: SubschemaRelation,
+        expansion: &mut JsonExpansion,
+    ) -> Result<(), InvalidSchema> {
+        for other in others {
+            expansion.count_field()?;
+            if let Some(position) = self.positions.get(&other.name) {
+                let field = &mut self.fields[*position];
+                field.schema = Arc::new(merged(&field.schema, &other.schema, relation, expansion)?);
+                continue;
+            }
+            self.positions.insert(Arc::clone(&other.name), self.fields.len());
+            self.fields.push(match relation {
+                SubschemaRelation::Both => other.clone(),
+                _ => Field::new(&other.name, conditional(&other.schema)),
+            });
         }
+        Ok(())
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.fields.is_empty()
+    }
+
+    pub(super) fn into_fields(self) -> Vec<Field> {
+        self.fields
     }
 }
 
@@ -59,8 +90,16 @@ fn conditional(schema: &Schema) -> Schema {
     Schema { default: None, ..without_listed_default(schema).optional().parameter(CONDITIONAL, true) }
 }
 
-pub(super) fn merged(first: &Schema, second: &Schema, relation: SubschemaRelation) -> Schema {
-    let mut schema = merged_type(&without_listed_default(first), &without_listed_default(second), relation);
+pub(super) fn merged(
+    first: &Schema,
+    second: &Schema,
+    relation: SubschemaRelation,
+    expansion: &mut JsonExpansion,
+) -> Result<Schema, InvalidSchema> {
+    // Each further subschema copies the result so far.
+    expansion.count_content(first)?;
+    let mut schema =
+        merged_type(&without_listed_default(first), &without_listed_default(second), relation, expansion)?;
     // A default applies only if its subschema always does. The later of two such subschemas is the more specific.
     let own = first.parameters.get(JSON_DEFAULT);
     let other = second.parameters.get(JSON_DEFAULT);
@@ -76,7 +115,7 @@ pub(super) fn merged(first: &Schema, second: &Schema, relation: SubschemaRelatio
     if let Some(default) = defaults.into_iter().flatten().find(is_valid) {
         schema.parameters.insert(JSON_DEFAULT.to_owned(), default.clone());
     }
-    schema
+    Ok(schema)
 }
 
 fn without_listed_default(schema: &Schema) -> Schema {
@@ -85,44 +124,64 @@ fn without_listed_default(schema: &Schema) -> Schema {
     schema
 }
 
-/// Removes the listed defaults of a value and of all its parts.
-fn without_listed_defaults(schema: &Schema) -> Schema {
-    let part = |schema: &Schema| Arc::new(without_listed_defaults(schema));
-    let field = |field: &Field| Field { schema: part(&field.schema), ..field.clone() };
-    let kind = match &schema.kind {
-        SchemaKind::Struct(fields) => SchemaKind::Struct(fields.iter().map(field).collect()),
-        SchemaKind::Array(element) => SchemaKind::Array(part(element)),
-        SchemaKind::Map(key, value) => SchemaKind::Map(part(key), part(value)),
-        scalar => scalar.clone(),
+/// Returns whether two schemas are equal apart from the defaults of the value and of its parts.
+fn differ_only_in_defaults(first: &Schema, second: &Schema) -> bool {
+    let is_same_field = |own: &Field, other: &Field| {
+        own.name == other.name && differ_only_in_defaults(&own.schema, &other.schema)
     };
-    Schema { kind, ..without_listed_default(schema) }
+    let is_same_kind = match (&first.kind, &second.kind) {
+        (SchemaKind::Struct(own), SchemaKind::Struct(others)) => {
+            own.len() == others.len()
+                && own.iter().zip(others.iter()).all(|(own, other)| is_same_field(own, other))
+        }
+        (SchemaKind::Array(own), SchemaKind::Array(other)) => differ_only_in_defaults(own, other),
+        (SchemaKind::Map(own_key, own), SchemaKind::Map(other_key, other)) => {
+            own_key == other_key && differ_only_in_defaults(own, other)
+        }
+        (own, other) => own == other,
+    };
+    is_same_kind
+        && first.is_optional == second.is_optional
+        && first.name == second.name
+        && type_parameters(first).eq(type_parameters(second))
 }
 
-fn merged_type(first: &Schema, second: &Schema, relation: SubschemaRelation) -> Schema {
+fn type_parameters(schema: &Schema) -> impl Iterator<Item = (&String, &String)> {
+    schema.parameters.iter().filter(|(name, _)| name.as_str() != JSON_DEFAULT)
+}
+
+fn merged_type(
+    first: &Schema,
+    second: &Schema,
+    relation: SubschemaRelation,
+    expansion: &mut JsonExpansion,
+) -> Result<Schema, InvalidSchema> {
     if first == second {
-        return first.clone();
+        return Ok(first.clone());
     }
-    let inner = |first: &Schema, second: &Schema| Arc::new(merged(first, second, relation));
     let has_union = first.is_named(JSON_UNION) || second.is_named(JSON_UNION);
     let kind = match (&first.kind, &second.kind) {
         // The branches of two unions correspond only if the unions have the same type.
-        _ if has_union && without_listed_defaults(first) != without_listed_defaults(second) => None,
+        _ if has_union && !differ_only_in_defaults(first, second) => None,
         (SchemaKind::Struct(own), SchemaKind::Struct(others)) => {
-            let mut fields = own.to_vec();
-            merge_fields(&mut fields, others, relation);
-            Some(SchemaKind::Struct(fields))
+            let mut fields = MergedFields::default();
+            fields.add(own, SubschemaRelation::Both, expansion)?;
+            fields.add(others, relation, expansion)?;
+            Some(SchemaKind::Struct(fields.into_fields()))
         }
-        (SchemaKind::Array(own), SchemaKind::Array(other)) => Some(SchemaKind::Array(inner(own, other))),
+        (SchemaKind::Array(own), SchemaKind::Array(other)) => {
+            Some(SchemaKind::Array(Arc::new(merged(own, other, relation, expansion)?)))
+        }
         (SchemaKind::Map(key, own), SchemaKind::Map(_, other)) => {
-            Some(SchemaKind::Map(Arc::clone(key), inner(own, other)))
+            Some(SchemaKind::Map(Arc::clone(key), Arc::new(merged(own, other, relation, expansion)?)))
         }
         _ => None,
     };
     let is_optional = first.is_optional || (relation == SubschemaRelation::Either && second.is_optional);
     if let Some(kind) = kind {
-        return Schema { kind, default: None, is_optional, ..first.clone() };
+        return Ok(Schema { kind, default: None, is_optional, ..first.clone() });
     }
-    match relation {
+    Ok(match relation {
         SubschemaRelation::Both if is_untyped(first) => second.clone(),
         SubschemaRelation::Both if is_scalar(second) && !is_scalar(first) => second.clone(),
         SubschemaRelation::Both | SubschemaRelation::Sometimes
@@ -137,5 +196,5 @@ fn merged_type(first: &Schema, second: &Schema, relation: SubschemaRelation) -> 
             either
         }
         _ => opaque(),
-    }
+    })
 }

@@ -18,6 +18,9 @@ pub use encode::path_of_parsed_text;
 pub(crate) use export::export;
 pub(crate) use import::import;
 
+/// The expansion of a JSON schema, whose parts are identified by their address.
+type JsonExpansion = crate::mapping::Expansion<*const tidemill_schemas::Json>;
+
 /// The prefix of the parameters that describe JSON Schema's own constructs.
 const NAMESPACE: &str = "io.confluent.connect.json";
 /// The parameter that marks an enum, and the prefix of those with its values.

@@ -36,6 +36,17 @@ pub(in crate::formats) struct Losses {
     /// A property that is ignored because the schema does not declare it, although all the declared ones have columns.
     pub(in crate::formats) undeclared: Option<String>,
     pub(in crate::formats) unfit_default: Option<UnfitDefault>,
+    /// The number of defaults that have a field and fit it.
+    kept_defaults: usize,
+}
+
+impl Losses {
+    /// Compares two readings of one value. The values of the record decide. A default only breaks a tie, and a type
+    /// gains nothing by having no field for it.
+    fn are_less_than(&self, other: &Self) -> bool {
+        let keeps_more_defaults = other.unfit_default.is_some() && self.kept_defaults > other.kept_defaults;
+        self.misfit < other.misfit || (self.misfit == other.misfit && keeps_more_defaults)
+    }
 }
 
 /// A default that is read as NULL, because its column cannot hold it.
@@ -50,7 +61,6 @@ pub(in crate::formats) struct UnfitDefault {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Misfit {
     lost_values: usize,
-    lost_defaults: usize,
     /// The values that have changed between text and another type.
     conversions: usize,
 }
@@ -178,7 +188,7 @@ impl JsonReader {
             Ok(_) => losses.unfit_default,
             Err(_) => Some(UnfitDefault { text: text.clone(), field: None }),
         };
-        self.losses.misfit.lost_defaults += usize::from(unfit_default.is_some());
+        self.losses.kept_defaults += losses.kept_defaults + usize::from(value.is_ok());
         self.losses.unfit_default = self.losses.unfit_default.take().or(unfit_default);
         Ok(value.unwrap_or(Value::Null))
     }
@@ -324,18 +334,18 @@ impl JsonReader {
         let mut best: Option<Candidate> = None;
         for position in positions {
             let (Ok(value), losses) = self.read_apart(json, inner, &fields[position].kind) else { continue };
-            let is_exact = losses.misfit == Misfit::default();
-            if best.as_ref().is_none_or(|best| losses.misfit < best.losses.misfit) {
+            let is_exact = losses.misfit == Misfit::default() && losses.unfit_default.is_none();
+            if best.as_ref().is_none_or(|best| losses.are_less_than(&best.losses)) {
                 best = Some(Candidate { losses, position, value });
-            }
-            if is_exact {
-                break;
+                if is_exact {
+                    break;
+                }
             }
         }
         let Candidate { losses, position, value } =
             best.ok_or_else(|| mismatch(json, &SqlType::Struct(fields.to_vec())))?;
         self.losses.misfit.lost_values += losses.misfit.lost_values;
-        self.losses.misfit.lost_defaults += losses.misfit.lost_defaults;
+        self.losses.kept_defaults += losses.kept_defaults;
         self.losses.misfit.conversions += losses.misfit.conversions;
         self.losses.undeclared = self.losses.undeclared.take().or(losses.undeclared);
         self.losses.unfit_default = self.losses.unfit_default.take().or(losses.unfit_default);
