@@ -31,6 +31,8 @@ mod source_partitions;
 mod topology;
 mod view;
 
+// Cargo.toml of the workspace explains this dependency.
+use arrow_cast as _;
 pub use definition::{PROPERTIES_OF_VIEWS, PlanningScope, view_plan, view_query};
 pub use earlier_plans::LAST_VERSION as LAST_EARLIER_VERSION;
 pub use functions::Functions;

@@ -259,6 +259,17 @@ mod tests {
     }
 
     #[test]
+    fn an_lz4_frame_may_end_with_an_empty_block_or_without_an_end_mark() {
+        const END_MARK: [u8; 4] = [0; 4];
+        const EMPTY_BLOCK: [u8; 4] = [0, 0, 0, 0x80];
+        let frame = compressed(Compression::Lz4, b"content");
+        let blocks = frame.strip_suffix(&END_MARK).unwrap();
+        for input in [[blocks, &EMPTY_BLOCK, &END_MARK].concat(), blocks.to_vec()] {
+            assert_eq!(decompress(Compression::Lz4, &input, LIMIT).unwrap(), "content");
+        }
+    }
+
+    #[test]
     fn a_zstd_decoder_that_met_a_bad_frame_reads_the_next_one() {
         let good = compressed(Compression::Zstd, b"content");
         let bomb = compressed(Compression::Zstd, &vec![0; 2 * LIMIT]);
