@@ -104,6 +104,8 @@ fn print(ran: Ran) -> anyhow::Result<()> {
 /// Measures the rows, and fails if one of them cannot be measured or has a wrong output.
 fn run(programs: &[&str]) -> anyhow::Result<ExitCode> {
     let [performance, librdkafka, kafka_streams] = programs else { bail!(USAGE) };
+    // mimalloc has disabled transparent huge pages for this process, and the peers would inherit that.
+    rustix::thread::disable_transparent_huge_pages(false)?;
     let scratch = tempfile::tempdir()?;
     let programs = Programs {
         performance: performance.into(),

@@ -42,8 +42,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 // Linking mimalloc overrides the C library's `malloc` for both RocksDB and Rust; topologies and connectors
-// spend a fifth of their time in that allocator. As `#[global_allocator]`, mimalloc would put most values in
-// a larger size class (https://github.com/purpleprotocol/mimalloc_rust/pull/170).
+// spend a fifth of their time in that allocator.
 use mimalloc as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 // Cargo.toml explains this dependency.
@@ -164,16 +163,19 @@ fn main() -> ExitCode {
     })
 }
 
-/// Makes mimalloc return free memory to the system after 25 ms. With its default of a second, the buffers of commits and
-/// compactions keep 50 MiB more resident. It reads the option only at startup, so the process replaces itself.
+/// Makes mimalloc return free memory to the system after 25 ms. With a delay of a second, the buffers of commits and
+/// compactions keep 50 MiB more resident. It reads its options only at startup, so the process replaces itself.
 fn shorten_purge_delay() {
-    const VARIABLE: &str = "MIMALLOC_PURGE_DELAY";
+    // By default, mimalloc multiplies the delay by four for most memory.
+    let mut options = vec![("MIMALLOC_PURGE_DELAY", "25"), ("MIMALLOC_ARENA_PURGE_MULT", "1")];
+    options.retain(|option| std::env::var_os(option.0).is_none());
     let mut arguments = std::env::args_os();
-    if let (None, Ok(program), Some(name)) =
-        (std::env::var_os(VARIABLE), std::env::current_exe(), arguments.next())
+    if !options.is_empty()
+        && let Ok(program) = std::env::current_exe()
+        && let Some(name) = arguments.next()
     {
-        let error = std::process::Command::new(program).arg0(name).args(arguments).env(VARIABLE, "25").exec();
-        tracing::warn!(%error, "cannot restart with {VARIABLE} set; the server may use more memory");
+        let error = std::process::Command::new(program).arg0(name).args(arguments).envs(options).exec();
+        tracing::warn!(%error, "cannot restart with MIMALLOC_PURGE_DELAY set; the server may use more memory");
     }
 }
 

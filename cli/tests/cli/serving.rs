@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use rustix::process::Signal;
+use tidemill_testkit::Process;
 
 use super::process::{Broker, Outcome, run, tidemill};
 
@@ -110,4 +111,16 @@ fn flags_override_the_environment_which_overrides_the_file() {
 fn mimalloc_is_the_allocator() {
     let outcome = run(tidemill(&["--version"]).env("MIMALLOC_SHOW_STATS", "1"), b"");
     assert!(outcome.stderr.contains("peak commit"), "{outcome:?}");
+}
+
+#[test]
+fn a_sql_server_returns_free_memory_after_the_purge_delay() {
+    let broker = Broker::start();
+    let dir = tempfile::tempdir().unwrap();
+    let state = format!("ksql.streams.state.dir={}", dir.path().display());
+    let mut command =
+        tidemill(&["sql", "--listen", "127.0.0.1:0", "--bootstrap-server", broker.address(), "-X", &state]);
+    let log = Process::start(command.env("MIMALLOC_VERBOSE", "1"), &dir.path().join("sql.log")).log();
+    assert!(log.contains("'purge_delay': 25"), "{log}");
+    assert!(log.contains("'arena_purge_mult': 1"), "{log}");
 }
