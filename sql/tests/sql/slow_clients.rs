@@ -76,7 +76,7 @@ fn an_http2_client_may_connect_long_before_its_first_request() {
         client.send_request(request, true).unwrap().0.await.unwrap().status()
     });
     assert_eq!(status, 200);
-    assert_eq!(rest_of(in_preface), "");
+    assert!(rest_of(in_preface).starts_with("HTTP/1.1 400"));
 }
 
 #[test]

@@ -58,14 +58,10 @@ fn response_headers_have_the_bytes_of_the_other_codec() {
 
 #[test]
 fn names_and_keys_are_those_of_the_other_codec() {
-    let mut shared = 0;
     for key in ApiKey::ALL {
-        if let Ok(other) = theirs::ApiKey::try_from(key.code()) {
-            assert_eq!(format!("{other:?}").replace("Key", ""), key.name());
-            shared += 1;
-        }
+        let other = theirs::ApiKey::try_from(key.code()).unwrap();
+        assert_eq!(format!("{other:?}").replace("Key", ""), key.name());
     }
-    assert_eq!(shared, ApiKey::ALL.len() - 2, "only the two of Streams groups are missing there");
 }
 
 #[test]

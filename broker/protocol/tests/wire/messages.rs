@@ -64,7 +64,7 @@ fn unknown_tagged_fields_are_skipped_in_every_struct() {
 }
 
 #[test]
-fn the_other_codec_covers_all_but_the_newest_versions() {
+fn the_other_codec_covers_every_version_of_its_messages() {
     let mut unknown = Vec::new();
     for (message, _) in messages_of_schemas(CASES) {
         let Some(other) = other_codec_of(&message) else {
@@ -77,21 +77,5 @@ fn the_other_codec_covers_all_but_the_newest_versions() {
             }
         }
     }
-    let expected = [
-        "DescribeLogDirsRequest 5",
-        "DescribeLogDirsResponse 5",
-        "DescribeShareGroupOffsetsRequest 1",
-        "DescribeShareGroupOffsetsResponse 1",
-        "ListOffsetsRequest 11",
-        "ListOffsetsResponse 11",
-        "OffsetCommitRequest 10",
-        "OffsetFetchRequest 10",
-        "ShareAcknowledgeRequest 2",
-        "ShareAcknowledgeResponse 2",
-        "ShareFetchRequest 2",
-        "ShareFetchResponse 2",
-        "WriteTxnMarkersRequest 2",
-        "WriteTxnMarkersResponse 2",
-    ];
-    assert_eq!(unknown, expected);
+    assert!(unknown.is_empty(), "{unknown:?}");
 }
