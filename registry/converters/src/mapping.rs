@@ -90,10 +90,10 @@ impl<T> Expansion<T> {
         self.count_bytes(text.len())
     }
 
-    /// Accounts for a copy of a field, which shares its name and type with the original.
+    /// Accounts for copies of fields, which share their names and types with the originals.
     #[cfg(feature = "json-schema")]
-    pub(crate) fn count_field(&mut self) -> Result<(), InvalidSchema> {
-        self.count_bytes(size_of::<Field>())
+    pub(crate) fn count_fields(&mut self, count: usize) -> Result<(), InvalidSchema> {
+        self.count_bytes(count * size_of::<Field>())
     }
 
     fn count_bytes(&mut self, count: usize) -> Result<(), InvalidSchema> {

@@ -188,8 +188,12 @@ fn a_schema_that_merges_a_large_property_too_often_is_rejected() {
     let list = |item: fn(usize) -> String| (0..4_000).map(item).collect::<Vec<_>>().join(",");
     let symbols = format!(r#"{{"enum":[{}]}}"#, list(|number| format!(r#""s{number}""#)));
     let fields = format!(r#"{{"properties":{{{}}}}}"#, list(|number| format!(r#""p{number}":{{}}"#)));
-    let others = list(|_| r#"{"properties":{"a":{"properties":{"b":{}}}}}"#.to_owned());
-    for large in [symbols, fields] {
+    let long_name = format!(r#"{{"properties":{{"{}":{{}}}}}}"#, "n".repeat(100_000));
+    let objects = list(|_| r#"{"properties":{"a":{"properties":{"b":{}}}}}"#.to_owned());
+    let untyped = list(|_| r#"{"properties":{"a":{}}}"#.to_owned());
+    for [large, others] in
+        [[&symbols, &objects], [&fields, &objects], [&fields, &untyped], [&long_name, &objects]]
+    {
         let schema = format!(r#"{{"allOf":[{{"properties":{{"a":{large}}}}},{others}]}}"#);
         let error = decoder(SchemaType::Json, &schema).err();
         assert_eq!(error.as_deref(), Some("the schema expands to more than 128 MiB of text"));

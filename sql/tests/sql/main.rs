@@ -14,6 +14,7 @@ mod diagnostics;
 mod expired_changelogs;
 mod expired_offsets;
 mod forwarded_queries;
+mod json_defaults;
 mod json_schemas;
 mod key_encodings;
 mod limits;

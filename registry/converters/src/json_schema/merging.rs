@@ -61,7 +61,8 @@ impl MergedFields {
         expansion: &mut JsonExpansion,
     ) -> Result<(), InvalidSchema> {
         for other in others {
-            expansion.count_field()?;
+            expansion.count_fields(1)?;
+            expansion.count_text(&other.name)?;
             if let Some(position) = self.positions.get(&other.name) {
                 let field = &mut self.fields[*position];
                 field.schema = Arc::new(merged(&field.schema, &other.schema, relation, expansion)?);
@@ -98,6 +99,7 @@ pub(super) fn merged(
 ) -> Result<Schema, InvalidSchema> {
     // Each further subschema copies the result so far.
     expansion.count_content(first)?;
+    expansion.count_fields(first.fields().len())?;
     let mut schema =
         merged_type(&without_listed_default(first), &without_listed_default(second), relation, expansion)?;
     // A default applies only if its subschema always does. The later of two such subschemas is the more specific.
@@ -124,19 +126,18 @@ fn without_listed_default(schema: &Schema) -> Schema {
     schema
 }
 
-/// Returns whether two schemas are equal apart from the defaults of the value and of its parts.
-fn differ_only_in_defaults(first: &Schema, second: &Schema) -> bool {
-    let is_same_field = |own: &Field, other: &Field| {
-        own.name == other.name && differ_only_in_defaults(&own.schema, &other.schema)
-    };
+/// Returns whether two schemas are equal apart from the defaults, descriptions and versions of the value and of its parts.
+fn have_same_type(first: &Schema, second: &Schema) -> bool {
+    let is_same_field =
+        |own: &Field, other: &Field| own.name == other.name && have_same_type(&own.schema, &other.schema);
     let is_same_kind = match (&first.kind, &second.kind) {
         (SchemaKind::Struct(own), SchemaKind::Struct(others)) => {
             own.len() == others.len()
                 && own.iter().zip(others.iter()).all(|(own, other)| is_same_field(own, other))
         }
-        (SchemaKind::Array(own), SchemaKind::Array(other)) => differ_only_in_defaults(own, other),
+        (SchemaKind::Array(own), SchemaKind::Array(other)) => have_same_type(own, other),
         (SchemaKind::Map(own_key, own), SchemaKind::Map(other_key, other)) => {
-            own_key == other_key && differ_only_in_defaults(own, other)
+            own_key == other_key && have_same_type(own, other)
         }
         (own, other) => own == other,
     };
@@ -162,7 +163,7 @@ fn merged_type(
     let has_union = first.is_named(JSON_UNION) || second.is_named(JSON_UNION);
     let kind = match (&first.kind, &second.kind) {
         // The branches of two unions correspond only if the unions have the same type.
-        _ if has_union && !differ_only_in_defaults(first, second) => None,
+        _ if has_union && !have_same_type(first, second) => None,
         (SchemaKind::Struct(own), SchemaKind::Struct(others)) => {
             let mut fields = MergedFields::default();
             fields.add(own, SubschemaRelation::Both, expansion)?;
@@ -192,7 +193,9 @@ fn merged_type(
         SubschemaRelation::Sometimes if is_untyped(first) => embedded(),
         SubschemaRelation::Either if is_scalar(first) && is_scalar(second) && first.kind == second.kind => {
             let mut either = Schema { is_optional, default: None, ..first.clone() };
-            either.parameters.retain(|name, _| !name.starts_with(ENUM));
+            if !type_parameters(first).eq(type_parameters(second)) {
+                either.parameters.retain(|name, _| !name.starts_with(ENUM));
+            }
             either
         }
         _ => opaque(),

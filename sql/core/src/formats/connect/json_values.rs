@@ -36,21 +36,26 @@ pub(in crate::formats) struct Losses {
     /// A property that is ignored because the schema does not declare it, although all the declared ones have columns.
     pub(in crate::formats) undeclared: Option<String>,
     pub(in crate::formats) unfit_default: Option<UnfitDefault>,
-    /// The number of defaults that have a field and fit it.
-    kept_defaults: usize,
+    /// The defaults that have a field and fit it.
+    kept_defaults: Vec<DefaultId>,
 }
 
 impl Losses {
-    /// Compares two readings of one value. The values of the record decide. A default only breaks a tie, and a type
-    /// gains nothing by having no field for it.
+    /// Compares two readings of one value. The values of the record decide. A default only breaks a tie, in favour
+    /// of a type that holds the very default that the other one cannot hold.
     fn are_less_than(&self, other: &Self) -> bool {
-        let keeps_more_defaults = other.unfit_default.is_some() && self.kept_defaults > other.kept_defaults;
-        self.misfit < other.misfit || (self.misfit == other.misfit && keeps_more_defaults)
+        let keeps_unfit_default = self.unfit_default.is_none()
+            && other.unfit_default.as_ref().is_some_and(|unfit| self.kept_defaults.contains(&unfit.id));
+        self.misfit < other.misfit || (self.misfit == other.misfit && keeps_unfit_default)
     }
 }
 
+/// Identifies a default by the address of its schema.
+type DefaultId = *const Schema;
+
 /// A default that is read as NULL, because its column cannot hold it.
 pub(in crate::formats) struct UnfitDefault {
+    id: DefaultId,
     /// Its JSON.
     pub(in crate::formats) text: String,
     /// The innermost column or field that contains it.
@@ -185,10 +190,13 @@ impl JsonReader {
         }
         let (value, losses) = self.read_apart(&json, Declaration::of(&json, Some(schema)), kind);
         let unfit_default = match value {
-            Ok(_) => losses.unfit_default,
-            Err(_) => Some(UnfitDefault { text: text.clone(), field: None }),
+            Ok(_) => {
+                self.losses.kept_defaults.push(schema);
+                self.losses.kept_defaults.extend(losses.kept_defaults);
+                losses.unfit_default
+            }
+            Err(_) => Some(UnfitDefault { id: schema, text: text.clone(), field: None }),
         };
-        self.losses.kept_defaults += losses.kept_defaults + usize::from(value.is_ok());
         self.losses.unfit_default = self.losses.unfit_default.take().or(unfit_default);
         Ok(value.unwrap_or(Value::Null))
     }
@@ -345,7 +353,7 @@ impl JsonReader {
         let Candidate { losses, position, value } =
             best.ok_or_else(|| mismatch(json, &SqlType::Struct(fields.to_vec())))?;
         self.losses.misfit.lost_values += losses.misfit.lost_values;
-        self.losses.kept_defaults += losses.kept_defaults;
+        self.losses.kept_defaults.extend(losses.kept_defaults);
         self.losses.misfit.conversions += losses.misfit.conversions;
         self.losses.undeclared = self.losses.undeclared.take().or(losses.undeclared);
         self.losses.unfit_default = self.losses.unfit_default.take().or(losses.unfit_default);

@@ -1,0 +1,159 @@
+//! Tests that `JSON_SR` reads an absent property as the default in the writer's schema.
+
+use serde_json::json;
+
+use crate::json_schemas::{object, row, typed, write_record};
+use crate::schemas::start;
+
+#[test]
+fn an_absent_property_gets_its_default_whatever_the_shape_of_its_schema() {
+    let fixture = start();
+    let nullable = json!({ "anyOf": [typed("integer"), typed("null")], "default": 7 });
+    let point = json!({ "type": "object", "properties": { "x": nullable }, "default": {} });
+    let cases = [
+        (nullable.clone(), "INT", json!(7)),
+        (json!({ "oneOf": [typed("integer"), typed("string")], "default": "auto" }), "STRING", json!("auto")),
+        (json!({ "$ref": "#/definitions/color", "default": "red" }), "STRING", json!("red")),
+        (json!({ "$ref": "#/definitions/color" }), "STRING", json!("blue")),
+        (json!({ "allOf": [{ "default": 3 }, typed("integer")] }), "INT", json!(3)),
+        (json!({ "default": ["x"] }), "ARRAY<STRING>", json!(["x"])),
+        (point, "STRUCT<x INT>", json!({ "X": 7 })),
+        (json!({ "type": "integer", "default": "many" }), "INT", json!(null)),
+        (json!({ "enum": ["x", "y"], "default": "z" }), "STRING", json!(null)),
+        (
+            json!({ "oneOf": [{ "enum": ["x", "y"] }, typed("integer")], "default": "z" }),
+            "STRING",
+            json!(null),
+        ),
+        (
+            json!({ "type": "integer", "connect.parameters": { "tidemill.json.default": "x" } }),
+            "INT",
+            json!(null),
+        ),
+    ];
+    for (number, (property, kind, expected)) in cases.iter().enumerate() {
+        let mut schema = object(json!({ "id": typed("integer"), "a": property }));
+        schema["definitions"] = json!({ "color": { "enum": ["red", "blue"], "default": "blue" } });
+        let columns = format!("(id INT, a {kind})");
+        let found = row(&fixture, &format!("t{number}"), &schema, &json!({ "id": 1 }), &columns);
+        assert_eq!(found, json!([1, expected]), "{property}");
+    }
+    let schema = object(json!({ "a": nullable, "b": { "default": 3 } }));
+    let nulls = row(&fixture, "nulls", &schema, &json!({ "a": null, "b": null }), "(a INT, b INT)");
+    assert_eq!(nulls, json!([null, null]));
+}
+
+#[test]
+fn the_default_of_a_merged_property_comes_from_the_subschemas_that_always_apply() {
+    let fixture = start();
+    let with = |name: &str, default: i32| json!({ "properties": { name: { "type": "integer", "default": default } } });
+    let schema = json!({
+        "allOf": [with("a", 1), with("b", 1)],
+        "properties": { "a": { "default": 2 }, "b": { "default": "many" } },
+        "anyOf": [with("a", 3), with("c", 4)],
+    });
+    assert_eq!(row(&fixture, "merged", &schema, &json!({}), "(a INT, b INT, c INT)"), json!([2, 1, null]));
+    let schema = json!({
+        "allOf": [object(json!({ "a": { "enum": ["x", "y"], "default": "z" } }))],
+        "properties": { "a": { "type": "string", "default": "z" } },
+    });
+    assert_eq!(row(&fixture, "outside_enum", &schema, &json!({}), "(a STRING)"), json!([null]));
+}
+
+#[test]
+fn a_default_that_does_not_fit_its_column_is_null_with_a_warning() {
+    let fixture = start();
+    let width = json!({ "oneOf": [typed("integer"), typed("string")], "default": "auto" });
+    let schema = object(json!({ "id": typed("integer"), "width": width }));
+    let record = json!({ "id": 1, "extra": 5 });
+    assert_eq!(row(&fixture, "unfit", &schema, &record, "(id INT, width INT)"), json!([1, null]));
+    let warnings = fixture.server.warnings("SELECT * FROM unfit;");
+    assert!(
+        warnings.contains(r#"WIDTH has NULL for an absent property, because the default "auto""#),
+        "{warnings}"
+    );
+    assert!(warnings.contains("the property extra is ignored"), "{warnings}");
+}
+
+#[test]
+fn a_union_column_prefers_the_field_that_holds_the_defaults() {
+    let fixture = start();
+    let size = object(json!({ "a": typed("integer"), "w": { "type": "string", "default": "auto" } }));
+    let field = |position: usize| format!("IO.CONFLUENT.CONNECT.JSON.ONEOF.FIELD.{position}");
+    let columns =
+        format!("(s STRUCT<`{}` STRUCT<a INT, w INT>, `{}` STRUCT<a INT, w STRING>>)", field(0), field(1));
+    let found = row(&fixture, "sizes", &object(json!({ "s": size })), &json!({ "s": { "a": 1 } }), &columns);
+    assert_eq!(found, json!([{ field(0): null, field(1): { "A": 1, "W": "auto" } }]));
+}
+
+#[test]
+fn a_union_column_prefers_the_field_that_holds_a_default_with_nested_defaults() {
+    let fixture = start();
+    let mut point = object(json!({ "d": { "type": "integer", "default": 1 }, "x": typed("string") }));
+    point["default"] = json!({ "x": "abc" });
+    let schema = object(json!({ "s": object(json!({ "p": point })) }));
+    let field = |position: usize| format!("IO.CONFLUENT.CONNECT.JSON.ONEOF.FIELD.{position}");
+    let unfit = "STRUCT<p STRUCT<d INT, x INT>>";
+    let columns = format!("(s STRUCT<`{}` {unfit}, `{}` STRUCT<p STRUCT<x STRING>>>)", field(0), field(1));
+    let found = row(&fixture, "points", &schema, &json!({ "s": {} }), &columns);
+    assert_eq!(found, json!([{ field(0): null, field(1): { "P": { "X": "abc" } } }]));
+}
+
+#[test]
+fn an_unfit_default_does_not_move_a_value_to_a_union_field_without_that_default() {
+    let fixture = start();
+    let size = object(json!({
+        "a": typed("integer"),
+        "w": { "type": "string", "default": "auto" },
+        "h": { "type": "integer", "default": 5 },
+    }));
+    let schema = object(json!({ "s": { "oneOf": [size, typed("string")] } }));
+    let field = |position: usize| format!("IO.CONFLUENT.CONNECT.JSON.ONEOF.FIELD.{position}");
+    let others = ["STRING", "STRUCT<a INT>", "STRUCT<a STRING>", "STRUCT<a INT, h INT>"];
+    for (number, other) in others.iter().enumerate() {
+        let columns = format!("(s STRUCT<`{}` STRUCT<a INT, w INT>, `{}` {other}>)", field(0), field(1));
+        let found = row(&fixture, &format!("t{number}"), &schema, &json!({ "s": { "a": 1 } }), &columns);
+        assert_eq!(found, json!([{ field(0): { "A": 1, "W": null }, field(1): null }]), "{other}");
+        let warnings = fixture.server.warnings(&format!("SELECT * FROM t{number};"));
+        assert!(warnings.contains("W has NULL for an absent property"), "{warnings}");
+    }
+}
+
+#[test]
+fn a_default_does_not_change_the_type_of_a_merged_property() {
+    let fixture = start();
+    let decimal = json!({
+        "type": "string",
+        "title": "org.apache.kafka.connect.data.Decimal",
+        "connect.type": "bytes",
+        "connect.parameters": { "scale": "2" },
+    });
+    let flags = |flag| object(json!({ "flag": flag }));
+    let branches = json!([decimal, typed("boolean"), flags(typed("boolean"))]);
+    let set = json!({ "type": "boolean", "default": true });
+    let with_defaults = [
+        json!({ "oneOf": branches, "default": true }),
+        json!({ "oneOf": [decimal, set, flags(typed("boolean"))] }),
+        json!({ "oneOf": [decimal, typed("boolean"), flags(set.clone())] }),
+    ];
+    for (number, property) in with_defaults.iter().enumerate() {
+        let schema = json!({
+            "allOf": [object(json!({ "a": { "oneOf": branches } }))],
+            "properties": { "a": property },
+        });
+        let found =
+            row(&fixture, &format!("t{number}"), &schema, &json!({ "a": "MDk=" }), "(a DECIMAL(5, 2))");
+        assert_eq!(found, json!([123.45]), "{property}");
+    }
+}
+
+#[test]
+fn a_record_that_defaults_expand_too_far_is_skipped_with_a_warning() {
+    let fixture = start();
+    let numbers = json!({ "type": "array", "items": typed("integer"), "default": vec![0; 2_000] });
+    let schema = object(json!({ "a": { "type": "array", "items": object(json!({ "n": numbers })) } }));
+    let record = json!({ "a": vec![json!({}); 1_000] });
+    write_record(&fixture, "expanding", &schema, &record, "");
+    let warnings = fixture.server.warnings("SELECT ARRAY_LENGTH(a) FROM expanding;");
+    assert!(warnings.contains("the record decodes to more than 1000000 values"), "{warnings}");
+}
