@@ -186,7 +186,7 @@ test-kafka: build ## Client, console and Streams tests against Apache Kafka; Str
 
 .PHONY: test-cluster
 test-cluster: build ## Clusters of real processes: scaling, recovery, security and Kafka's tools; Streams, SQL and Connect on three nodes
-	@scripts/setup kafka jdk cdc
+	@scripts/setup kafka jdk cdc gcc
 	@$(SYSTEM_TESTS) cluster cluster/slow_kafka_tools.py cluster/slow_protocol_change.py cluster/slow_rolling_upgrade.py
 	@cargo build --workspace --example word_count
 	@$(SYSTEM_TESTS) --slow kafka -- --brokers tidemill
@@ -234,7 +234,7 @@ fuzz: setup-build ## Fuzzes each parser of untrusted input for five minutes (FUZ
 
 .PHONY: bench
 bench: ## Tidemill beside its peers (BENCH_ROWS=, BENCH_RUNS=); writes the figures of docs/performance.md
-	@scripts/setup build bench kafka jdk
+	@scripts/setup build bench kafka jdk conda
 	@$(RELEASE_ENV) scripts/bench
 
 .PHONY: clean

@@ -24,7 +24,7 @@ Classes of Kafka 4.3.2 from Maven Central, against one broker; each check assert
     "sarama-1.43": """sarama 1.43
 Tidemill's tests (`conformance/go/sarama`) with IBM/sarama 1.43.3, which sends -1 as a batch's `maxTimestamp`. Most tests run once
 for each `Config.Version` that supports the feature, of 0.11, 1.0, 2.1, 2.4, 2.8 and 3.6. All pass against Apache Kafka 4.3.1.""",
-    "sarama": """sarama 1.62
+    "sarama": """sarama 1.63
 The same tests with IBM/sarama 1.63.0, and also with `Config.Version` 4.3.1.""",
     "kafka-go": """kafka-go
 Tidemill's tests (`conformance/go/kafkago`) with segmentio/kafka-go 0.4.51, then a selection of kafka-go's own (`upstream/`). All
