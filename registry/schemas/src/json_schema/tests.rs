@@ -56,6 +56,21 @@ fn recursive_schemas_are_compared_to_the_end() {
 }
 
 #[test]
+fn referenced_schemas_may_have_the_same_id() {
+    const ID: &str = "https://example.com/common.json";
+    let text = format!(r#"{{"properties":{{"a":{{"$ref":"{ID}"}},"b":{{"$ref":"order.json"}}}}}}"#);
+    let dependency = |name: &str, kind: &str| Dependency {
+        name: name.to_owned(),
+        schema: format!(r#"{{"$id":"{ID}","type":"{kind}"}}"#),
+    };
+    let dependencies = [dependency(ID, "string"), dependency("order.json", "integer")];
+    assert_eq!(
+        ParsedSchema::parse(SchemaType::Json, &text, &dependencies).err().map(|error| error.to_string()),
+        None
+    );
+}
+
+#[test]
 fn references_are_compared_and_validated_but_never_fetched() {
     let text = r#"{"properties":{"id":{"$ref":"id.json#/definitions/id"}}}"#;
     let with = |kind: &str| {

@@ -29,6 +29,7 @@ fn patterns_are_those_of_java() {
         ("REGEXP_EXTRACT('\\p{Alpha}+\\P{Alpha}', 'ab1')", "'ab1'"),
         ("REGEXP_EXTRACT('(?i)B++', 'abBc')", "'bB'"),
         ("REGEXP_EXTRACT('[a-z&&[^b]]+', 'bacb')", "'ac'"),
+        (r"REGEXP_EXTRACT('((?:http|https)?://\S+)(?<!\.)', 'https://a.io')", "'https://a.io'"),
     ]);
 }
 
