@@ -85,7 +85,7 @@ def python_environment() -> Path:
         _announce("the Python packages", directory)
         result = _run(sys.executable, "-m", "venv", "--clear", directory)
         if result.returncode != 0:
-            raise MissingTool("Python's venv module", "apt-get install python3-venv", result.stdout + result.stderr)
+            raise MissingTool("Python's venv module", "micromamba install -c conda-forge python", result.stdout + result.stderr)
         _install("a Python package", directory / "bin/pip", "install", "--quiet", "-r", requirements)
         (directory / "complete").touch()
     return directory

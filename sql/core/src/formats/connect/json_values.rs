@@ -42,7 +42,7 @@ pub(in crate::formats) struct Losses {
 
 impl Losses {
     /// Compares two readings of one value. The values of the record decide. A default only breaks a tie, in favour
-    /// of a type that holds the very default that the other one cannot hold.
+    /// of a type that holds the default that the other one cannot hold, and has no unfit default itself.
     fn are_less_than(&self, other: &Self) -> bool {
         let keeps_unfit_default = self.unfit_default.is_none()
             && other.unfit_default.as_ref().is_some_and(|unfit| self.kept_defaults.contains(&unfit.id));
