@@ -18,6 +18,7 @@ EXPLAINED = {
     "Arrays of `money`, `name`, `interval`, `varbit`, `xml`, `point` and of domains are there":
         rf"\S+lists \S+ {ROW}(\.fields)?\.(spans|names|moneys|xmls|points|domains)(\..+)?",
     "Arrays of `bit` are arrays": rf"\S+lists \S+ {ROW}(\.fields)?\.(flags|bits)(\..+)?",
+    "`varbit(1)` is a boolean": rf"\S+public.bytes \S+ {ROW}(\.fields)?\.up_to_one(\..+)?",
     "Elements of arrays of enums may be null": rf"\S+lists \S+ {ROW}\.fields\.moods\.items\.optional",
     "`numeric` with a negative scale has that scale": rf"\S+numbers \S+ {ROW}(\.fields)?\.thousands(\.parameters\.scale)?",
     "Columns of type `name` have their values in changes too": r"\S+public.texts [cu] value\.payload\.after\.identifier",
