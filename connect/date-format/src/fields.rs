@@ -28,7 +28,7 @@ impl Fields {
     #[must_use]
     pub fn milliseconds(&self, zone: &TimeZone) -> Option<i64> {
         let zone = self.zone.as_ref().unwrap_or(zone);
-        let zoned = zone.to_ambiguous_zoned_datetime(self.date_time()?).compatible().ok()?;
+        let zoned = zone.to_ambiguous_zoned(self.date_time()?).compatible().ok()?;
         Some(zoned.timestamp().as_millisecond())
     }
 

@@ -80,7 +80,7 @@ impl DateFormat {
     /// Formats milliseconds since the Unix epoch in `zone`. Returns `None` outside the years -9999 to 9999.
     #[must_use]
     pub fn format(&self, milliseconds: i64, zone: &TimeZone) -> Option<String> {
-        let time = Timestamp::from_millisecond(milliseconds).ok()?.to_zoned_datetime(zone.clone());
+        let time = Timestamp::from_millisecond(milliseconds).ok()?.to_zoned(zone.clone());
         let mut text = String::new();
         write::write(&self.elements, self.dialect, &time, &mut text);
         Some(text)

@@ -1,11 +1,11 @@
 //! Formats a zoned timestamp with a compiled date pattern.
 
-use jiff::ZonedDateTime;
+use jiff::Zoned;
 
 use crate::pattern::{Dialect, PatternElement};
 use crate::{MONTHS, WEEKDAYS};
 
-pub(crate) fn write(elements: &[PatternElement], dialect: Dialect, time: &ZonedDateTime, text: &mut String) {
+pub(crate) fn write(elements: &[PatternElement], dialect: Dialect, time: &Zoned, text: &mut String) {
     for element in elements {
         match element {
             PatternElement::Text(literal) => text.push_str(literal),
@@ -18,7 +18,7 @@ pub(crate) fn write(elements: &[PatternElement], dialect: Dialect, time: &ZonedD
     }
 }
 
-fn field(time: &ZonedDateTime, letter: char, width: usize) -> String {
+fn field(time: &Zoned, letter: char, width: usize) -> String {
     let hour = i32::from(time.hour());
     let number = match letter {
         'y' | 'u' if width == 2 => i32::from(time.year()).rem_euclid(100),
@@ -46,7 +46,7 @@ fn field(time: &ZonedDateTime, letter: char, width: usize) -> String {
 }
 
 /// Java's week-based year in the US locale: weeks begin on Sunday, and the week of 1 January belongs to the new year.
-fn week_based_year(time: &ZonedDateTime) -> i32 {
+fn week_based_year(time: &Zoned) -> i32 {
     let saturday = time.day() + 6 - time.weekday().to_sunday_zero_offset();
     i32::from(time.year()) + i32::from(time.month() == 12 && saturday > 31)
 }
@@ -58,7 +58,7 @@ fn name(names: &[&str], number: i8, width: usize) -> String {
 }
 
 /// Formats the UTC offset as `+01`, `+0130` or `+01:30`.
-fn offset(time: &ZonedDateTime, letter: char, width: usize) -> String {
+fn offset(time: &Zoned, letter: char, width: usize) -> String {
     let seconds = time.offset().seconds();
     if seconds == 0 && (letter == 'X' || width == 5) {
         return "Z".to_owned();
