@@ -61,6 +61,51 @@ fn the_default_of_a_merged_property_comes_from_the_subschemas_that_always_apply(
 }
 
 #[test]
+fn a_default_is_ignored_if_one_of_its_parts_is_outside_an_enum() {
+    let fixture = start();
+    let color = json!({ "enum": ["red", "blue"] });
+    let painted = json!({ "properties": { "c": color } });
+    let cases = [
+        (json!({ "type": "array", "items": color }), json!(["red", "green"]), "ARRAY<STRING>"),
+        (object(json!({ "c": color })), json!({ "c": "green" }), "STRUCT<c STRING>"),
+        (
+            json!({ "type": "object", "additionalProperties": color }),
+            json!({ "c": "green" }),
+            "MAP<STRING, STRING>",
+        ),
+        (json!({ "type": "object", "allOf": [painted] }), json!({ "c": "green" }), "STRUCT<c STRING>"),
+    ];
+    for (number, (mut property, default, kind)) in cases.into_iter().enumerate() {
+        property["default"] = default;
+        let plain = object(json!({ "a": property }));
+        let merged = json!({ "allOf": [plain], "properties": { "a": property } });
+        let columns = format!("(a {kind})");
+        for (name, schema) in [("plain", plain), ("merged", merged)] {
+            let found = row(&fixture, &format!("{name}{number}"), &schema, &json!({}), &columns);
+            assert_eq!(found, json!([null]), "{schema}");
+        }
+    }
+}
+
+#[test]
+fn a_default_need_not_match_a_conditional_subschema() {
+    let fixture = start();
+    let property = json!({
+        "type": "object",
+        "properties": { "id": typed("integer") },
+        "if": { "required": ["id"] },
+        "then": { "properties": { "c": { "enum": ["red", "blue"] } } },
+        "default": { "c": "green" },
+    });
+    let plain = object(json!({ "a": property }));
+    let merged = json!({ "allOf": [plain], "properties": { "a": object(json!({ "n": typed("integer") })) } });
+    for (name, schema) in [("plain", plain), ("merged", merged)] {
+        let found = row(&fixture, name, &schema, &json!({}), "(a STRUCT<c STRING>)");
+        assert_eq!(found, json!([{ "C": "green" }]), "{schema}");
+    }
+}
+
+#[test]
 fn a_default_that_does_not_fit_its_column_is_null_with_a_warning() {
     let fixture = start();
     let width = json!({ "oneOf": [typed("integer"), typed("string")], "default": "auto" });

@@ -9,8 +9,8 @@ use tidemill_schemas::{InvalidSchema, Json};
 use super::applicators::{
     any_part, certain_parts, choices, conditional_parts, declares_other_properties, defaults, has_properties,
 };
-use super::branches::has_type;
-use super::merging::{MergedFields, SubschemaRelation, is_opaque, is_scalar, merged, opaque};
+use super::branches::is_valid_default;
+use super::merging::{MergedFields, SubschemaRelation, is_opaque, merged, opaque};
 use super::{ADDITIONAL_PROPERTIES, EMBEDDED, ENUM, JSON_DEFAULT, JsonExpansion, decode, embedded};
 use crate::Options;
 use crate::mapping::{Expansion, JSON_UNION, parameters_of};
@@ -103,10 +103,7 @@ impl JsonSchemaImporter {
         self.expansion.count()?;
         let mut imported = self.type_of(schema, role)?;
         // Decoding accepts a string that is not in an enum.
-        let is_allowed = |default: &&Json| match default {
-            Json::Object(_) | Json::Array(_) if !is_scalar(&imported) => true,
-            _ => has_type(default, &imported),
-        };
+        let is_allowed = |default: &&Json| is_valid_default(default, &imported);
         if self.options.lists_defaults
             && let Some(default) =
                 defaults(schema).filter(is_allowed).find(|default| self.default(default, &imported).is_some())

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use tidemill_connect_api::{Field, Schema, SchemaKind};
 use tidemill_schemas::InvalidSchema;
 
-use super::branches::has_type;
+use super::branches::is_valid_default;
 use super::{CONDITIONAL, EMBEDDED, ENUM, JSON_DEFAULT, JsonExpansion, embedded};
 use crate::mapping::{JSON_UNION, json_text, parse_json};
 
@@ -40,7 +40,7 @@ fn is_untyped(schema: &Schema) -> bool {
     schema.parameters.contains_key(EMBEDDED) && !is_opaque(schema)
 }
 
-pub(super) fn is_scalar(schema: &Schema) -> bool {
+fn is_scalar(schema: &Schema) -> bool {
     !schema.parameters.contains_key(EMBEDDED)
         && !matches!(schema.kind, SchemaKind::Array(_) | SchemaKind::Map(..) | SchemaKind::Struct(_))
 }
@@ -110,10 +110,7 @@ pub(super) fn merged(
         SubschemaRelation::Sometimes => [own, None],
         SubschemaRelation::Either => [own.filter(|_| own == other), None],
     };
-    // `has_type` applies the conditional properties of an object too, so it may reject a default that both subschemas accept.
-    let is_accepted = own == other && !is_scalar(&schema);
-    let is_valid =
-        |text: &&String| is_accepted || parse_json(text).is_ok_and(|json| has_type(&json, &schema));
+    let is_valid = |text: &&String| parse_json(text).is_ok_and(|json| is_valid_default(&json, &schema));
     if let Some(default) = defaults.into_iter().flatten().find(is_valid) {
         schema.parameters.insert(JSON_DEFAULT.to_owned(), default.clone());
     }
