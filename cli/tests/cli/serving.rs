@@ -121,6 +121,6 @@ fn a_sql_server_returns_free_memory_after_the_purge_delay() {
     let mut command =
         tidemill(&["sql", "--listen", "127.0.0.1:0", "--bootstrap-server", broker.address(), "-X", &state]);
     let log = Process::start(command.env("MIMALLOC_VERBOSE", "1"), &dir.path().join("sql.log")).log();
-    assert!(log.contains("'purge_delay': 25"), "{log}");
-    assert!(log.contains("'arena_purge_mult': 1"), "{log}");
+    assert!(log.contains("'purge_delay': 25 "), "{log}");
+    assert!(log.contains("'arena_purge_mult': 1 "), "{log}");
 }

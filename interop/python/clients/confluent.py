@@ -57,6 +57,8 @@ class Confluent:
         def delivered(error, message):
             failures.append(error) if error else offsets.append(message.offset())
 
+        # Records that are queued before the metadata arrives may be sent one at a time.
+        producer.list_topics(topic, TIMEOUT_SECONDS)
         for record in records:
             extra = {} if record.timestamp_ms is None else {"timestamp": record.timestamp_ms}
             producer.produce(

@@ -140,8 +140,9 @@ fn error_names_the_unreachable_instance() {
     cluster.create_topic("visits", 4);
     let (one, _one_server) = start(&cluster, "one");
     let (two, two_server) = start(&cluster, "two");
-    let tasks = || one.hosts().iter().map(|host| host.active.len()).collect::<Vec<_>>();
-    wait_for("both processes have tasks", tasks, |tasks| *tasks == [2, 2]);
+    // `hosts` shows an assignment before the tasks have moved.
+    let open = || [&two, &one].map(|application| application.open_partitions("counts").len());
+    wait_for("both processes have opened their tasks", open, |open| *open == [2, 2]);
     let address = two_server.address().to_string();
     let store = one.shared_key_value_store::<String, i64>("counts").unwrap();
     let far = (0..KEYS)
