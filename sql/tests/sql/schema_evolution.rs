@@ -300,6 +300,30 @@ fn a_renamed_field_keeps_its_column() {
 }
 
 #[test]
+fn equal_records_of_two_topics_are_each_read_with_the_versions_of_their_subject() {
+    let fixture = start();
+    let server = &fixture.server;
+    let client = SerdeConfig::for_url(fixture.registry.url()).unwrap().client;
+    let [earlier, later] =
+        ["string old = 1;", "string new = 1;"].map(|field| protobuf(field, b"\0\x0a\x01a"));
+    client.register("renamed-value", &earlier.definition, false).unwrap();
+    for (topic, expected) in [("plain", json!([[null]])), ("renamed", json!([["a"]]))] {
+        let id = client.register(&format!("{topic}-value"), &later.definition, false).unwrap();
+        server.execute(&format!(
+            "CREATE STREAM {topic} (old STRING) WITH (KAFKA_TOPIC='{topic}', VALUE_FORMAT='PROTOBUF', PARTITIONS=1);"
+        ));
+        write(&fixture, topic, id, later.payload);
+        // Decoded rows are cached once two queries read them.
+        for number in 0..2 {
+            server.execute(&format!(
+                "CREATE STREAM {topic}{number} WITH (VALUE_FORMAT='JSON') AS SELECT * FROM {topic};"
+            ));
+            server.expect(&format!("SELECT * FROM {topic}{number};"), &expected);
+        }
+    }
+}
+
+#[test]
 fn unusual_protobuf_files_are_read() {
     let fixture = start();
     let client = SerdeConfig::for_url(fixture.registry.url()).unwrap().client;

@@ -7,6 +7,7 @@
 //!
 //! The cache is keyed by the serialized value, so hits do not depend on when or at which offset a query reads
 //! it. It is direct-mapped: an entry stays until another one hashes to its slot, and a miss is decoded again.
+//! A format that has a warning adds no rows, because a query learns of a warning only by decoding the value itself.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -74,12 +75,13 @@ pub(super) struct SourceSerde {
 impl SharedRows {
     /// Returns a reading of `source` that decodes at least `needed`, reusing an existing one if possible.
     fn reading(&self, source: &Source, columns: Vec<Column>, mut needed: Needed) -> Arc<Reading> {
-        let format = &source.topic.value;
+        // The subject selects the context of a schema id, and the earlier names of its fields.
+        let format = source.topic_with_subjects().value;
         let places = places(source);
         let mut readings = self.readings.lock();
         readings.retain(|known| known.strong_count() > 0);
         let is_alike = |known: &Arc<Reading>| {
-            known.columns == columns && known.places == places && known.format == *format
+            known.columns == columns && known.places == places && known.format == format
         };
         let alike: Vec<Arc<Reading>> = readings.iter().filter_map(Weak::upgrade).filter(is_alike).collect();
         if let Some(known) = alike.iter().find(|known| known.needed.contains(&needed)) {
@@ -87,7 +89,7 @@ impl SharedRows {
         }
         alike.iter().for_each(|known| needed.unite(&known.needed));
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
-        let reading = Arc::new(Reading { number, columns, places, format: format.clone(), needed });
+        let reading = Arc::new(Reading { number, columns, places, format, needed });
         readings.push(Arc::downgrade(&reading));
         reading
     }
@@ -97,16 +99,18 @@ impl SharedRows {
         &places[hash(reading, bytes) % SLOTS]
     }
 
-    /// Returns the cached row for these bytes, or decodes it with `read` and caches it.
-    fn row(&self, reading: u64, bytes: &[u8], read: impl FnOnce() -> Read) -> Read {
+    /// Returns the cached row for these bytes, or decodes it with `serde` and caches it.
+    fn row(&self, reading: u64, bytes: &[u8], serde: &ValueSerde) -> Read {
         let place = self.place(reading, bytes);
         let is_meant = |known: &&CachedRow| known.reading == reading && *known.bytes == *bytes;
         let known = place.lock().as_ref().filter(is_meant).map(|known| Arc::clone(&known.row));
         if let Some(row) = known {
             return Ok(Some(row));
         }
-        let read = read();
-        if let Ok(Some(row)) = &read {
+        let read = serde.read(Some(bytes));
+        if let Ok(Some(row)) = &read
+            && !serde.has_warning()
+        {
             *place.lock() = Some(CachedRow { reading, bytes: bytes.into(), row: Arc::clone(row) });
         }
         read
@@ -153,15 +157,14 @@ impl SourceSerde {
         if let Some(schema_check) = &self.schema_check {
             schema_check.check(bytes)?;
         }
-        let read = || self.serde.read(bytes);
         match (&self.shared, bytes) {
             // A reading with a single user bypasses the cache.
             (Some((rows, reading)), Some(value))
                 if value.len() <= MAX_VALUE_BYTES && Arc::strong_count(reading) > 1 =>
             {
-                rows.row(reading.number, value, read)
+                rows.row(reading.number, value, &self.serde)
             }
-            _ => read(),
+            _ => self.serde.read(bytes),
         }
     }
 

@@ -63,6 +63,13 @@ impl ValueSerde {
         Arc::clone(&self.format)
     }
 
+    /// Returns whether a value so far has caused a warning.
+    pub(super) fn has_warning(&self) -> bool {
+        let mut has_warning = false;
+        self.format.for_each_warning(&mut |_| has_warning = true);
+        has_warning
+    }
+
     /// Deserializes a record value.
     pub(crate) fn read(&self, bytes: Option<&[u8]>) -> Read {
         let mut row: Row = nulls(self.places);
