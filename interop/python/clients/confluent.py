@@ -48,7 +48,7 @@ class Confluent:
             "compression.type": codec,
             "acks": acks,
             "enable.idempotence": idempotent,
-            "linger.ms": 100,
+            "linger.ms": 5_000,  # flush() ends the wait
             "log_level": QUIET,
             "message.timeout.ms": TIMEOUT_SECONDS * 1000,
         }

@@ -36,6 +36,12 @@ fn start(cluster: &Cluster, instance: &str) -> (Application, QueryServer) {
     (application, server)
 }
 
+/// Waits for the stores, because `hosts` shows an assignment before its tasks have moved.
+fn wait_for_two_tasks_each(applications: [&Application; 2]) {
+    let open = || applications.map(|application| application.open_partitions("counts").len());
+    wait_for("both processes have opened their tasks", open, |open| *open == [2, 2]);
+}
+
 /// Returns the processed record count from the Prometheus metrics.
 fn processed(application: &Application) -> u64 {
     let text = application.prometheus_metrics().unwrap();
@@ -50,8 +56,7 @@ fn any_instance_finds_any_key() {
     cluster.create_topic("visits", 4);
     let processes = [start(&cluster, "one"), start(&cluster, "two")];
     let applications = processes.each_ref().map(|(application, _)| application);
-    let tasks = || applications[0].hosts().iter().map(|host| host.active.len()).collect::<Vec<_>>();
-    wait_for("both processes have tasks", tasks, |tasks| *tasks == [2, 2]);
+    wait_for_two_tasks_each(applications);
     let keys: Vec<String> = (0..KEYS).map(|key| format!("key-{key}")).collect();
     cluster.produce_keyed("visits", keys.iter().map(|key| (Some(key.as_str()), "x", 1)));
     for application in applications {
@@ -140,9 +145,7 @@ fn error_names_the_unreachable_instance() {
     cluster.create_topic("visits", 4);
     let (one, _one_server) = start(&cluster, "one");
     let (two, two_server) = start(&cluster, "two");
-    // `hosts` shows an assignment before the tasks have moved.
-    let open = || [&two, &one].map(|application| application.open_partitions("counts").len());
-    wait_for("both processes have opened their tasks", open, |open| *open == [2, 2]);
+    wait_for_two_tasks_each([&one, &two]);
     let address = two_server.address().to_string();
     let store = one.shared_key_value_store::<String, i64>("counts").unwrap();
     let far = (0..KEYS)
