@@ -23,7 +23,7 @@ pub use codec::{Decoder, Encoder, Options, export};
 #[cfg(feature = "json-schema")]
 pub use json_schema::{
     ADDITIONAL_PROPERTIES, JSON_DEFAULT, decode as decode_json, is_inapplicable, path_of_parsed_text,
-    ranked_branches,
+    path_of_replaced_null, ranked_branches,
 };
 pub use mapping::{ALIASES, DECIMAL_PRECISION, FIELD_NUMBER, is_union, scrubbed};
 

@@ -19,11 +19,13 @@ fn an_absent_property_gets_its_default_whatever_the_shape_of_its_schema() {
         (json!({ "default": ["x"] }), "ARRAY<STRING>", json!(["x"])),
         (point, "STRUCT<x INT>", json!({ "X": 7 })),
         (json!({ "type": "integer", "default": "many" }), "INT", json!(null)),
-        (json!({ "enum": ["x", "y"], "default": "z" }), "STRING", json!(null)),
+        (json!({ "type": "integer", "default": u64::MAX }), "STRING", json!(u64::MAX.to_string())),
+        (json!({ "connect.type": "int8", "type": "integer", "default": 300 }), "INT", json!(300)),
+        (json!({ "enum": ["x", "y"], "default": "z" }), "STRING", json!("z")),
         (
             json!({ "oneOf": [{ "enum": ["x", "y"] }, typed("integer")], "default": "z" }),
             "STRING",
-            json!(null),
+            json!("z"),
         ),
         (
             json!({ "type": "integer", "connect.parameters": { "tidemill.json.default": "x" } }),
@@ -53,38 +55,70 @@ fn the_default_of_a_merged_property_comes_from_the_subschemas_that_always_apply(
         "anyOf": [with("a", 3), with("c", 4)],
     });
     assert_eq!(row(&fixture, "merged", &schema, &json!({}), "(a INT, b INT, c INT)"), json!([2, 1, null]));
-    let schema = json!({
-        "allOf": [object(json!({ "a": { "enum": ["x", "y"], "default": "z" } }))],
-        "properties": { "a": { "type": "string", "default": "z" } },
-    });
-    assert_eq!(row(&fixture, "outside_enum", &schema, &json!({}), "(a STRING)"), json!([null]));
 }
 
 #[test]
-fn a_default_is_ignored_if_one_of_its_parts_is_outside_an_enum() {
+fn a_default_is_read_like_the_same_value_in_a_record() {
     let fixture = start();
     let color = json!({ "enum": ["red", "blue"] });
-    let painted = json!({ "properties": { "c": color } });
+    let entries = json!({
+        "type": "array",
+        "connect.type": "map",
+        "items": { "properties": { "key": typed("string"), "value": color }, "required": ["key"] },
+    });
     let cases = [
-        (json!({ "type": "array", "items": color }), json!(["red", "green"]), "ARRAY<STRING>"),
-        (object(json!({ "c": color })), json!({ "c": "green" }), "STRUCT<c STRING>"),
-        (
-            json!({ "type": "object", "additionalProperties": color }),
-            json!({ "c": "green" }),
-            "MAP<STRING, STRING>",
-        ),
-        (json!({ "type": "object", "allOf": [painted] }), json!({ "c": "green" }), "STRUCT<c STRING>"),
+        (color.clone(), json!("green"), "STRING", json!("green")),
+        (json!({ "type": "array", "items": color }), json!(["green"]), "ARRAY<STRING>", json!(["green"])),
+        (object(json!({ "c": color })), json!({ "c": "green" }), "STRUCT<c STRING>", json!({ "C": "green" })),
+        (entries, json!([{ "key": "k", "value": "red" }]), "MAP<STRING, STRING>", json!({ "k": "red" })),
     ];
-    for (number, (mut property, default, kind)) in cases.into_iter().enumerate() {
-        property["default"] = default;
-        let plain = object(json!({ "a": property }));
+    for (number, (mut property, default, kind, expected)) in cases.into_iter().enumerate() {
+        property["default"] = default.clone();
+        let plain = object(json!({ "a": property, "b": property }));
         let merged = json!({ "allOf": [plain], "properties": { "a": property } });
-        let columns = format!("(a {kind})");
+        let columns = format!("(a {kind}, b {kind})");
         for (name, schema) in [("plain", plain), ("merged", merged)] {
-            let found = row(&fixture, &format!("{name}{number}"), &schema, &json!({}), &columns);
-            assert_eq!(found, json!([null]), "{schema}");
+            let found =
+                row(&fixture, &format!("{name}{number}"), &schema, &json!({ "b": default }), &columns);
+            assert_eq!(found, json!([expected, expected]), "{schema}");
         }
     }
+}
+
+#[test]
+fn the_default_of_one_alternative_does_not_apply_to_another() {
+    let fixture = start();
+    let with_default = json!({ "type": "integer", "default": 1 });
+    let first = object(json!({ "a": with_default, "shared": with_default }));
+    let second = object(json!({ "b": typed("integer"), "shared": with_default }));
+    let kind = "STRUCT<a INT, b INT, shared INT>";
+    let expected = json!({ "A": null, "B": 2, "SHARED": 1 });
+    let values =
+        json!({ "type": "object", "additionalProperties": first, "patternProperties": { "^x": second } });
+    let record = json!({ "m": { "x": { "b": 2 } } });
+    let found =
+        row(&fixture, "map", &object(json!({ "m": values })), &record, &format!("(m MAP<STRING, {kind}>)"));
+    assert_eq!(found, json!([{ "x": expected }]));
+    let schema = json!({
+        "properties": { "id": typed("integer") },
+        "anyOf": [object(json!({ "p": first })), object(json!({ "p": second }))],
+    });
+    let found = row(&fixture, "choice", &schema, &json!({ "p": { "b": 2 } }), &format!("(p {kind})"));
+    assert_eq!(found, json!([expected]));
+}
+
+#[test]
+fn a_property_that_always_applies_overrides_a_conditional_one_of_another_subschema() {
+    let fixture = start();
+    let conditional = json!({
+        "properties": { "id": typed("integer") },
+        "if": { "required": ["id"] },
+        "then": { "properties": { "c": typed("integer") } },
+    });
+    let schema =
+        json!({ "allOf": [conditional], "properties": { "c": { "type": "string", "default": "green" } } });
+    assert_eq!(row(&fixture, "absent", &schema, &json!({}), ""), json!([null, "green"]));
+    assert_eq!(row(&fixture, "present", &schema, &json!({ "c": "red" }), ""), json!([null, "red"]));
 }
 
 #[test]
@@ -118,6 +152,54 @@ fn a_default_that_does_not_fit_its_column_is_null_with_a_warning() {
         "{warnings}"
     );
     assert!(warnings.contains("the property extra is ignored"), "{warnings}");
+}
+
+#[test]
+fn an_undeclared_property_of_a_default_has_a_warning() {
+    let fixture = start();
+    let mut point = object(json!({ "x": typed("integer") }));
+    point["default"] = json!({ "x": 1, "extra": 2 });
+    assert_eq!(row(&fixture, "points", &object(json!({ "p": point })), &json!({}), ""), json!([{ "X": 1 }]));
+    let warnings = fixture.server.warnings("SELECT * FROM points;");
+    assert!(warnings.contains("the property extra is ignored"), "{warnings}");
+}
+
+#[test]
+fn every_query_of_a_topic_has_the_warning_of_a_record() {
+    let fixture = start();
+    let schema = object(json!({ "a": { "type": "string", "default": "auto" } }));
+    write_record(&fixture, "unfit", &schema, &json!({}), "(a INT)");
+    // The third query could take the row that the second has decoded.
+    for number in 0..3 {
+        let created = fixture.server.execute(&format!("CREATE STREAM copy{number} AS SELECT * FROM unfit;"));
+        let explain = format!("EXPLAIN {};", created[0]["commandStatus"]["queryId"].as_str().unwrap());
+        fixture.server.wait_for(&explain, |entities| {
+            entities[0]["warnings"].to_string().contains("A has NULL for an absent property")
+        });
+    }
+}
+
+#[test]
+fn a_null_that_readers_replace_with_a_default_has_a_warning() {
+    let fixture = start();
+    let currency = json!({ "type": "string", "default": "EUR" });
+    let schema = object(json!({
+        "plain": typed("string"),
+        "nullable": { "type": ["string", "null"], "default": "EUR" },
+        "currency": currency,
+        "price": object(json!({ "unit": currency })),
+    }));
+    let columns = "(plain STRING, nullable STRING, currency STRING, price STRUCT<unit STRING>)";
+    write_record(&fixture, "prices", &schema, &json!({}), columns);
+    // The response to an `INSERT` carries its warnings in the entity of the next statement.
+    let warnings = |values: &str| {
+        fixture.server.execute(&format!("INSERT INTO prices VALUES ({values}); SHOW TYPES;"))[0]["warnings"]
+            .to_string()
+    };
+    assert_eq!(warnings("NULL, NULL, 'CHF', NULL"), "[]");
+    assert!(warnings("'a', 'b', NULL, NULL").contains("property currency cannot be null"));
+    let nested = warnings("'a', 'b', 'CHF', STRUCT(unit := CAST(NULL AS STRING))");
+    assert!(nested.contains("property price.unit cannot be null"), "{nested}");
 }
 
 #[test]

@@ -6,6 +6,8 @@ use tidemill_schemas::limits::MAX_DEPTH;
 
 /// The levels of subschemas that [`any_part`] searches.
 const SEARCH_DEPTH: usize = 4;
+/// The defaults of one value that [`defaults`] returns. Each is compared with every member of a union.
+const MAX_DEFAULTS: usize = 16;
 
 fn members<'a>(schema: Subschema<'a>, keyword: &str) -> impl Iterator<Item = Subschema<'a>> + use<'a> {
     schema.json.get(keyword).map_or(&[][..], Json::elements).iter().map(move |json| schema.child(json))
@@ -19,7 +21,7 @@ pub(super) fn certain_parts(schema: Subschema<'_>) -> Vec<Subschema<'_>> {
 /// Returns the defaults of a value, the most specific first: the schema's own, those of its `$ref`s, and those in `allOf`.
 pub(super) fn defaults(schema: Subschema<'_>) -> impl Iterator<Item = &Json> {
     let references = std::iter::successors(Some(schema), |schema| schema.referenced()).take(MAX_DEPTH);
-    references.chain(members(schema, "allOf")).filter_map(|part| part.json.get("default"))
+    references.chain(members(schema, "allOf")).filter_map(|part| part.json.get("default")).take(MAX_DEFAULTS)
 }
 
 /// Returns the members of `oneOf` and `anyOf`.

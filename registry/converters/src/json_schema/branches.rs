@@ -27,52 +27,31 @@ impl std::iter::Sum for Misfit {
     }
 }
 
-/// Whether the properties that only a conditional subschema declares must have the declared type.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum ConditionalProperties {
-    Checked,
-    Ignored,
-}
-
 /// Returns the positions of a union's members, from the one that fits the value best. Equal ones keep their order.
 #[must_use]
 pub fn ranked_branches(json: &Json, members: &[Field]) -> Vec<usize> {
     let mut order: Vec<usize> = (0..members.len()).collect();
-    order.sort_by_cached_key(|index| misfit(json, &members[*index].schema, ConditionalProperties::Checked));
+    order.sort_by_cached_key(|index| misfit(json, &members[*index].schema));
     order
 }
 
 /// Returns whether a property has another type than a conditional subschema declares, which therefore does not apply.
 #[must_use]
 pub fn is_inapplicable(json: &Json, schema: &Schema) -> bool {
-    schema.parameters.contains_key(CONDITIONAL)
-        && misfit(json, schema, ConditionalProperties::Checked).violations > 0
+    schema.parameters.contains_key(CONDITIONAL) && misfit(json, schema).violations > 0
 }
 
-/// Returns whether a default has the types, and is within the enums, of the subschemas that always apply.
-pub(super) fn is_valid_default(json: &Json, schema: &Schema) -> bool {
-    misfit(json, schema, ConditionalProperties::Ignored).violations == 0
-}
-
-fn misfit(json: &Json, schema: &Schema, conditional: ConditionalProperties) -> Misfit {
-    let is_ignored = |field: &Field| {
-        conditional == ConditionalProperties::Ignored && field.schema.parameters.contains_key(CONDITIONAL)
-    };
+fn misfit(json: &Json, schema: &Schema) -> Misfit {
     let untyped = |count: usize| Misfit { untyped: count, ..Misfit::default() };
     let fits = match (json, &schema.kind) {
         (Json::Null, _) => true,
         _ if schema.parameters.contains_key(EMBEDDED) => return untyped(1 + json.scalar_count()),
         (_, SchemaKind::Struct(members)) if schema.is_named(JSON_UNION) => {
-            return members
-                .iter()
-                .map(|member| misfit(json, &member.schema, conditional))
-                .min()
-                .unwrap_or_default();
+            return members.iter().map(|member| misfit(json, &member.schema)).min().unwrap_or_default();
         }
         (Json::Object(properties), SchemaKind::Struct(fields)) => {
             let of_property = |(name, value): &(String, Json)| match schema.position(name) {
-                Some(position) if is_ignored(&fields[position]) => Misfit::default(),
-                Some(position) => misfit(value, &fields[position].schema, conditional),
+                Some(position) => misfit(value, &fields[position].schema),
                 None if schema.position(ADDITIONAL_PROPERTIES).is_some() => {
                     untyped(value.scalar_count().max(1))
                 }
@@ -81,10 +60,10 @@ fn misfit(json: &Json, schema: &Schema, conditional: ConditionalProperties) -> M
             return properties.iter().map(of_property).sum();
         }
         (Json::Object(properties), SchemaKind::Map(_, values)) => {
-            return properties.iter().map(|(_, value)| misfit(value, values, conditional)).sum();
+            return properties.iter().map(|(_, value)| misfit(value, values)).sum();
         }
         (Json::Array(elements), SchemaKind::Array(element)) => {
-            return elements.iter().map(|value| misfit(value, element, conditional)).sum();
+            return elements.iter().map(|value| misfit(value, element)).sum();
         }
         (Json::String(text), SchemaKind::String) => {
             !schema.parameters.contains_key(ENUM) || schema.parameters.contains_key(&format!("{ENUM}.{text}"))

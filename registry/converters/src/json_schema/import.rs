@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
-use tidemill_connect_api::{Field, Schema, SchemaKind, Value};
+use tidemill_connect_api::{Field, Schema, SchemaKind};
 use tidemill_schemas::json_schema::Subschema;
 use tidemill_schemas::{InvalidSchema, Json};
 
 use super::applicators::{
     any_part, certain_parts, choices, conditional_parts, declares_other_properties, defaults, has_properties,
 };
-use super::branches::is_valid_default;
-use super::merging::{MergedFields, SubschemaRelation, is_opaque, merged, opaque};
+use super::merging::{MergedFields, SubschemaRelation, has_json_type, is_opaque, merged, opaque};
 use super::{ADDITIONAL_PROPERTIES, EMBEDDED, ENUM, JSON_DEFAULT, JsonExpansion, decode, embedded};
 use crate::Options;
 use crate::mapping::{Expansion, JSON_UNION, parameters_of};
@@ -102,21 +101,13 @@ impl JsonSchemaImporter {
     fn schema(&mut self, schema: Subschema<'_>, role: SubschemaRole) -> Result<Schema, InvalidSchema> {
         self.expansion.count()?;
         let mut imported = self.type_of(schema, role)?;
-        // Decoding accepts a string that is not in an enum.
-        let is_allowed = |default: &&Json| is_valid_default(default, &imported);
         if self.options.lists_defaults
-            && let Some(default) =
-                defaults(schema).filter(is_allowed).find(|default| self.default(default, &imported).is_some())
+            && let Some(default) = defaults(schema).find(|default| has_json_type(default, &imported))
         {
             imported.parameters.insert(JSON_DEFAULT.to_owned(), default.to_string());
         }
         self.expansion.count_content(&imported)?;
         Ok(imported)
-    }
-
-    /// Converts a default. An invalid one is ignored.
-    fn default(&mut self, json: &Json, schema: &Schema) -> Option<Value> {
-        decode(json, schema, &self.options, &mut self.expansion.defaults).ok()
     }
 
     fn type_of(&mut self, schema: Subschema<'_>, role: SubschemaRole) -> Result<Schema, InvalidSchema> {
@@ -212,9 +203,10 @@ impl JsonSchemaImporter {
             imported.parameters.extend(symbols.chain([(ENUM.to_owned(), String::new())]));
             imported.is_optional = constants.contains(&Json::Null);
         }
+        // An invalid default is ignored.
         imported.default = json
             .get("default")
-            .and_then(|value| self.default(value, &imported))
+            .and_then(|value| decode(value, &imported, &self.options, &mut self.expansion.defaults).ok())
             .filter(|value| !value.is_null());
         Ok(imported)
     }

@@ -3,13 +3,12 @@
 //! Structs are combined field by field, and arrays and maps by their elements. If no other type can hold every value that
 //! the subschemas allow, the result is JSON text.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use tidemill_connect_api::{Field, Schema, SchemaKind};
-use tidemill_schemas::InvalidSchema;
+use tidemill_connect_api::{DECIMAL, Field, Schema, SchemaKind};
+use tidemill_schemas::{InvalidSchema, Json};
 
-use super::branches::is_valid_default;
 use super::{CONDITIONAL, EMBEDDED, ENUM, JSON_DEFAULT, JsonExpansion, embedded};
 use crate::mapping::{JSON_UNION, json_text, parse_json};
 
@@ -45,6 +44,26 @@ fn is_scalar(schema: &Schema) -> bool {
         && !matches!(schema.kind, SchemaKind::Array(_) | SchemaKind::Map(..) | SchemaKind::Struct(_))
 }
 
+/// Returns whether a default has a JSON type that the schema allows. Its range and its parts are left to the reader, which
+/// treats them like those of a record's value.
+pub(super) fn has_json_type(default: &Json, schema: &Schema) -> bool {
+    match (&schema.kind, default) {
+        (_, Json::Null) => true,
+        _ if schema.parameters.contains_key(EMBEDDED) => true,
+        (SchemaKind::Struct(members), _) if schema.is_named(JSON_UNION) => {
+            members.iter().any(|member| has_json_type(default, &member.schema))
+        }
+        (SchemaKind::Float32 | SchemaKind::Float64, _) => default.as_float::<f64>().is_some(),
+        (SchemaKind::Bytes, Json::Number(_)) => schema.is_named(DECIMAL),
+        (SchemaKind::Int8 | SchemaKind::Int16 | SchemaKind::Int32 | SchemaKind::Int64, Json::Number(_))
+        | (SchemaKind::Boolean, Json::Boolean(_))
+        | (SchemaKind::String | SchemaKind::Bytes, Json::String(_))
+        | (SchemaKind::Array(_) | SchemaKind::Map(..), Json::Array(_))
+        | (SchemaKind::Struct(_) | SchemaKind::Map(..), Json::Object(_)) => true,
+        _ => false,
+    }
+}
+
 /// The fields of a struct that several subschemas describe.
 #[derive(Default)]
 pub(super) struct MergedFields {
@@ -65,7 +84,7 @@ impl MergedFields {
             expansion.count_text(&other.name)?;
             if let Some(position) = self.positions.get(&other.name) {
                 let field = &mut self.fields[*position];
-                field.schema = Arc::new(merged(&field.schema, &other.schema, relation, expansion)?);
+                field.schema = Arc::new(merged_property(&field.schema, &other.schema, relation, expansion)?);
                 continue;
             }
             self.positions.insert(Arc::clone(&other.name), self.fields.len());
@@ -91,6 +110,24 @@ fn conditional(schema: &Schema) -> Schema {
     Schema { default: None, ..without_listed_default(schema).optional().parameter(CONDITIONAL, true) }
 }
 
+/// Merges two declarations of a property. A subschema that always applies may still declare the property conditionally,
+/// and the unconditional declaration then decides.
+fn merged_property(
+    first: &Schema,
+    second: &Schema,
+    relation: SubschemaRelation,
+    expansion: &mut JsonExpansion,
+) -> Result<Schema, InvalidSchema> {
+    let is_conditional = |schema: &Schema| schema.parameters.contains_key(CONDITIONAL);
+    if relation != SubschemaRelation::Both || is_conditional(first) == is_conditional(second) {
+        merged(first, second, relation, expansion)
+    } else if is_conditional(first) {
+        merged(second, first, SubschemaRelation::Sometimes, expansion)
+    } else {
+        merged(first, second, SubschemaRelation::Sometimes, expansion)
+    }
+}
+
 pub(super) fn merged(
     first: &Schema,
     second: &Schema,
@@ -110,8 +147,8 @@ pub(super) fn merged(
         SubschemaRelation::Sometimes => [own, None],
         SubschemaRelation::Either => [own.filter(|_| own == other), None],
     };
-    let is_valid = |text: &&String| parse_json(text).is_ok_and(|json| is_valid_default(&json, &schema));
-    if let Some(default) = defaults.into_iter().flatten().find(is_valid) {
+    let has_merged_type = |text: &&String| parse_json(text).is_ok_and(|json| has_json_type(&json, &schema));
+    if let Some(default) = defaults.into_iter().flatten().find(has_merged_type) {
         schema.parameters.insert(JSON_DEFAULT.to_owned(), default.clone());
     }
     Ok(schema)
@@ -148,6 +185,24 @@ fn type_parameters(schema: &Schema) -> impl Iterator<Item = (&String, &String)> 
     schema.parameters.iter().filter(|(name, _)| name.as_str() != JSON_DEFAULT)
 }
 
+/// Merges the fields of two structs. If either may apply, a field that only one of them has is conditional.
+fn merged_fields(
+    first: &[Field],
+    second: &[Field],
+    relation: SubschemaRelation,
+    expansion: &mut JsonExpansion,
+) -> Result<Vec<Field>, InvalidSchema> {
+    let second_names: HashSet<&str> = second.iter().map(|field| &*field.name).collect();
+    let mut fields = MergedFields::default();
+    for field in first {
+        let is_conditional = relation == SubschemaRelation::Either && !second_names.contains(&*field.name);
+        let own_relation = if is_conditional { SubschemaRelation::Either } else { SubschemaRelation::Both };
+        fields.add(std::slice::from_ref(field), own_relation, expansion)?;
+    }
+    fields.add(second, relation, expansion)?;
+    Ok(fields.into_fields())
+}
+
 fn merged_type(
     first: &Schema,
     second: &Schema,
@@ -162,10 +217,7 @@ fn merged_type(
         // The branches of two unions correspond only if the unions have the same type.
         _ if has_union && !have_same_type(first, second) => None,
         (SchemaKind::Struct(own), SchemaKind::Struct(others)) => {
-            let mut fields = MergedFields::default();
-            fields.add(own, SubschemaRelation::Both, expansion)?;
-            fields.add(others, relation, expansion)?;
-            Some(SchemaKind::Struct(fields.into_fields()))
+            Some(SchemaKind::Struct(merged_fields(own, others, relation, expansion)?))
         }
         (SchemaKind::Array(own), SchemaKind::Array(other)) => {
             Some(SchemaKind::Array(Arc::new(merged(own, other, relation, expansion)?)))

@@ -14,7 +14,7 @@ mod merging;
 pub use branches::{is_inapplicable, ranked_branches};
 pub use decode::decode;
 pub(crate) use encode::encode;
-pub use encode::path_of_parsed_text;
+pub use encode::{path_of_parsed_text, path_of_replaced_null};
 pub(crate) use export::export;
 pub(crate) use import::import;
 

@@ -15,6 +15,8 @@ pub(super) enum WarningKind {
     /// A string is read into a `BYTES` column, which release 0.2 decoded as Base64.
     StringAsBytes,
     TextAsJson,
+    /// A NULL is written as an absent property, which has a default.
+    ReplacedNull,
     /// This variant stays last, because it gives the number of kinds.
     NonFiniteNumeric,
 }

@@ -193,6 +193,7 @@ impl JsonReader {
             Ok(_) => {
                 self.losses.kept_defaults.push(schema);
                 self.losses.kept_defaults.extend(losses.kept_defaults);
+                self.losses.undeclared = self.losses.undeclared.take().or(losses.undeclared);
                 losses.unfit_default
             }
             Err(_) => Some(UnfitDefault { id: schema, text: text.clone(), field: None }),

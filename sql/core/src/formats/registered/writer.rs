@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use tidemill_connect_api::{Schema, Value as ConnectValue};
-use tidemill_converters::{Decoder, Encoder, Options, export, path_of_parsed_text};
+use tidemill_converters::{Decoder, Encoder, Options, export, path_of_parsed_text, path_of_replaced_null};
 use tidemill_registry_client::{
     ParsedSchema, RegisteredSchema, RegistryClient, RegistryError, SchemaDefinition, SchemaType, Version,
     found, wire,
@@ -37,6 +37,11 @@ struct WriterSchema {
     header: Vec<u8>,
     schema: Arc<Schema>,
     encoder: Encoder,
+}
+
+/// Names the value at a path of properties.
+fn place_of(path: &[&str]) -> String {
+    if path.is_empty() { "the record".to_owned() } else { format!("property {}", path.join(".")) }
 }
 
 impl RegisteredWriter {
@@ -95,6 +100,7 @@ impl RegisteredWriter {
         // A generated schema gives every field a type.
         if self.definition.schema_type == SchemaType::Json && !Arc::ptr_eq(schema, &self.schema) {
             self.warn_of_parsed_text(&value, schema);
+            self.warn_of_replaced_null(&value, schema);
         }
         Ok(true)
     }
@@ -105,13 +111,26 @@ impl RegisteredWriter {
             return;
         }
         let Some(path) = path_of_parsed_text(value, schema) else { return };
-        let place =
-            if path.is_empty() { "the record".to_owned() } else { format!("property {}", path.join(".")) };
+        let place = place_of(&path);
         self.warnings.add(WarningKind::TextAsJson, || {
             format!(
                 "the text of {place} is valid JSON, so it is written as that JSON value: 123 as a number, and quoted text \
                  without its quotes. That is right for JSON text, such as an object or the result of TO_JSON_STRING. To write \
                  other text unchanged, pass it through TO_JSON_STRING, or give each such property the type string in the schema"
+            )
+        });
+    }
+
+    fn warn_of_replaced_null(&self, value: &ConnectValue, schema: &Schema) {
+        if self.warnings.has(WarningKind::ReplacedNull) {
+            return;
+        }
+        let Some(path) = path_of_replaced_null(value, schema) else { return };
+        let place = place_of(&path);
+        self.warnings.add(WarningKind::ReplacedNull, || {
+            format!(
+                "{place} cannot be null in the registered schema, so readers get its default in place of a NULL; to keep \
+                 the NULL, add the type null to the property"
             )
         });
     }
@@ -161,6 +180,7 @@ impl RegisteredWriter {
             .filter(|_| matches!(registered.schema, ParsedSchema::Protobuf(_)));
         let mut options = reading();
         options.keeps_undeclared_properties = true;
+        options.lists_defaults = true;
         let decoder = Decoder::new(&registered.schema, message, options)?;
         let schema = adapted(&self.schema, decoder.schema()).map_err(|name| {
             InvalidSchema::new(format!("Schema from Schema Registry misses field with name: {name}"))
