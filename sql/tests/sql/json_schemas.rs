@@ -284,3 +284,13 @@ fn a_record_whose_schema_is_too_large_is_read_with_a_warning() {
     let warnings = fixture.server.warnings("SELECT * FROM large;");
     assert!(warnings.contains("without the defaults and logical types of its schema"), "{warnings}");
 }
+
+#[test]
+fn a_bad_value_in_a_column_of_another_query_does_not_skip_the_record() {
+    let fixture = start();
+    let schema = object(json!({ "a": typed("integer"), "b": typed("string") }));
+    write_record(&fixture, "source", &schema, &json!({ "a": 1, "b": "x" }), "(a INT, b INT)");
+    fixture.server.execute("CREATE STREAM wide AS SELECT * FROM source;");
+    fixture.server.execute("CREATE STREAM narrow AS SELECT a FROM source;");
+    fixture.server.expect("SELECT * FROM narrow;", &json!([[1]]));
+}

@@ -307,8 +307,9 @@ fn equal_records_of_two_topics_are_each_read_with_the_versions_of_their_subject(
     let [earlier, later] =
         ["string old = 1;", "string new = 1;"].map(|field| protobuf(field, b"\0\x0a\x01a"));
     client.register("renamed-value", &earlier.definition, false).unwrap();
+    let id = client.register("renamed-value", &later.definition, false).unwrap();
+    assert_eq!(client.register("plain-value", &later.definition, false).unwrap(), id);
     for (topic, expected) in [("plain", json!([[null]])), ("renamed", json!([["a"]]))] {
-        let id = client.register(&format!("{topic}-value"), &later.definition, false).unwrap();
         server.execute(&format!(
             "CREATE STREAM {topic} (old STRING) WITH (KAFKA_TOPIC='{topic}', VALUE_FORMAT='PROTOBUF', PARTITIONS=1);"
         ));

@@ -212,6 +212,10 @@ impl RowFormat for ExactRows {
         self.reader.need_only(needed);
     }
 
+    fn validates_unneeded_columns(&self) -> bool {
+        false
+    }
+
     fn write(&self, values: &[Value], output: &mut Vec<u8>) -> Result<bool, FormatError> {
         self.writer.write(&self.converted(values, Self::written_value)?, output)
     }

@@ -147,9 +147,13 @@ pub trait RowFormat: Send + Sync {
         Ok(true)
     }
 
-    /// Hints that only these columns are needed. The codec may return NULL for the others, but still
-    /// validates them.
+    /// Hints that only these columns are needed. The codec may return NULL for the others.
     fn need_only(&mut self, _needed: &Needed) {}
+
+    /// Returns whether a record is accepted or rejected regardless of [`need_only`](Self::need_only).
+    fn validates_unneeded_columns(&self) -> bool {
+        true
+    }
 
     /// Appends the serialized values. Returns false if the key or value is to be null.
     ///

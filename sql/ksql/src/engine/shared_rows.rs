@@ -4,6 +4,8 @@
 //! A query decodes only the columns that it needs. It shares the `Reading` of another query if that covers
 //! these columns. Otherwise it creates one for the union of its own and all compatible readings, which later
 //! queries are likely to share. Even hundreds of different queries thus converge on a few readings.
+//! If the format validates only the needed columns, queries share a reading only if they need the same ones. A bad value
+//! in another query's column would otherwise skip the record.
 //!
 //! The cache is keyed by the serialized value, so hits do not depend on when or at which offset a query reads
 //! it. It is direct-mapped: an entry stays until another one hashes to its slot, and a miss is decoded again.
@@ -73,15 +75,24 @@ pub(super) struct SourceSerde {
 }
 
 impl SharedRows {
-    /// Returns a reading of `source` that decodes at least `needed`, reusing an existing one if possible.
-    fn reading(&self, source: &Source, columns: Vec<Column>, mut needed: Needed) -> Arc<Reading> {
+    /// Returns a reading of `source` that decodes `needed`, and more if `may_widen`. An existing one is reused if possible.
+    fn reading(
+        &self,
+        source: &Source,
+        columns: Vec<Column>,
+        mut needed: Needed,
+        may_widen: bool,
+    ) -> Arc<Reading> {
         // The subject selects the context of a schema id, and the earlier names of its fields.
         let format = source.topic_with_subjects().value;
         let places = places(source);
         let mut readings = self.readings.lock();
         readings.retain(|known| known.strong_count() > 0);
         let is_alike = |known: &Arc<Reading>| {
-            known.columns == columns && known.places == places && known.format == format
+            known.columns == columns
+                && known.places == places
+                && known.format == format
+                && (may_widen || known.needed == needed)
         };
         let alike: Vec<Arc<Reading>> = readings.iter().filter_map(Weak::upgrade).filter(is_alike).collect();
         if let Some(known) = alike.iter().find(|known| known.needed.contains(&needed)) {
@@ -141,10 +152,16 @@ impl SourceSerde {
     ) -> Result<Self, LoweringError> {
         let columns = columns(source);
         let needed = needed.among(columns.iter().map(|column| &column.name));
-        let shared =
-            rows.map(|rows| (Arc::clone(rows), rows.reading(source, columns.clone(), needed.clone())));
-        let needed = shared.as_ref().map_or(&needed, |(_, reading)| &reading.needed);
-        let serde = ValueSerde::needing(needed, &columns, &source.topic_with_subjects().value)?;
+        let format = source.topic_with_subjects().value;
+        let mut serde = ValueSerde::needing(&needed, &columns, &format)?;
+        let may_widen = serde.format().validates_unneeded_columns();
+        let shared = rows
+            .map(|rows| (Arc::clone(rows), rows.reading(source, columns.clone(), needed.clone(), may_widen)));
+        if let Some((_, reading)) = &shared
+            && reading.needed != needed
+        {
+            serde = ValueSerde::needing(&reading.needed, &columns, &format)?;
+        }
         Ok(Self { serde: serde.with_places(places(source)), shared, schema_check: None })
     }
 

@@ -183,6 +183,10 @@ impl RowFormat for RegisteredRows {
         self.reader.needed = needed.clone();
     }
 
+    fn validates_unneeded_columns(&self) -> bool {
+        false
+    }
+
     fn write(&self, values: &[Value], output: &mut Vec<u8>) -> Result<bool, FormatError> {
         self.writer.write(values, output)
     }
