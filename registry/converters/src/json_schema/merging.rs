@@ -185,22 +185,27 @@ fn type_parameters(schema: &Schema) -> impl Iterator<Item = (&String, &String)> 
     schema.parameters.iter().filter(|(name, _)| name.as_str() != JSON_DEFAULT)
 }
 
-/// Merges the fields of two structs. If either may apply, a field that only one of them has is conditional.
+/// Merges the fields of two structs. If either may apply, a field that only one of them has gets no default.
 fn merged_fields(
     first: &[Field],
     second: &[Field],
     relation: SubschemaRelation,
     expansion: &mut JsonExpansion,
 ) -> Result<Vec<Field>, InvalidSchema> {
-    let second_names: HashSet<&str> = second.iter().map(|field| &*field.name).collect();
     let mut fields = MergedFields::default();
-    for field in first {
-        let is_conditional = relation == SubschemaRelation::Either && !second_names.contains(&*field.name);
-        let own_relation = if is_conditional { SubschemaRelation::Either } else { SubschemaRelation::Both };
-        fields.add(std::slice::from_ref(field), own_relation, expansion)?;
-    }
+    fields.add(first, SubschemaRelation::Both, expansion)?;
     fields.add(second, relation, expansion)?;
-    Ok(fields.into_fields())
+    let mut fields = fields.into_fields();
+    if relation == SubschemaRelation::Either {
+        let second_names: HashSet<&str> = second.iter().map(|field| &*field.name).collect();
+        for field in &mut fields {
+            if field.schema.parameters.contains_key(JSON_DEFAULT) && !second_names.contains(&*field.name) {
+                expansion.count_content(&field.schema)?;
+                field.schema = Arc::new(without_listed_default(&field.schema));
+            }
+        }
+    }
+    Ok(fields)
 }
 
 fn merged_type(
