@@ -55,6 +55,9 @@ pub struct Options {
     pub lists_aliases: bool,
     /// Gives the schema of a JSON value a parameter with the JSON of its default. A Connect default exists only beside a `type`.
     pub lists_defaults: bool,
+    /// Omits the null of a JSON property that only a conditional subschema declares.
+    #[cfg(feature = "json-schema")]
+    pub(crate) omits_conditional_nulls: bool,
 }
 
 /// Derives a registry schema from a Connect schema.
@@ -269,8 +272,11 @@ impl Encoder {
             }
             #[cfg(feature = "json-schema")]
             (CodecSchema::Json(target), _) => {
-                let json = json_schema::encode(value, &self.schema, &self.options)?;
-                if !self.is_derived {
+                let mut json = json_schema::encode(value, &self.schema, &self.options)?;
+                // Only the validator knows whether a condition applies, and so whether its properties may be null.
+                if !self.is_derived && target.validate(&json.to_serde()).is_err() {
+                    let options = Options { omits_conditional_nulls: true, ..self.options };
+                    json = json_schema::encode(value, &self.schema, &options)?;
                     target.validate(&json.to_serde())?;
                 }
                 output.extend(json.to_string().bytes());

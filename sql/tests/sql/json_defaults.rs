@@ -99,10 +99,6 @@ fn the_default_of_one_alternative_does_not_apply_to_another() {
     let found =
         row(&fixture, "map", &object(json!({ "m": values })), &record, &format!("(m MAP<STRING, {kind}>)"));
     assert_eq!(found, json!([{ "x": expected }]));
-    fixture
-        .server
-        .execute("INSERT INTO map VALUES (MAP('k' := STRUCT(a := CAST(NULL AS INT), b := 2, shared := 1)));");
-    fixture.server.expect("SELECT * FROM map;", &json!([[{ "k": expected }], [{ "x": expected }]]));
     let schema = json!({
         "properties": { "id": typed("integer") },
         "anyOf": [object(json!({ "p": first })), object(json!({ "p": second }))],

@@ -294,3 +294,46 @@ fn a_bad_value_in_a_column_of_another_query_does_not_skip_the_record() {
     fixture.server.execute("CREATE STREAM narrow AS SELECT a FROM source;");
     fixture.server.expect("SELECT * FROM narrow;", &json!([[1]]));
 }
+
+#[test]
+fn a_property_of_one_alternative_does_not_constrain_the_other() {
+    let fixture = start();
+    let values = json!({
+        "type": "object",
+        "additionalProperties": object(json!({ "a": typed("integer") })),
+        "patternProperties": { "^x": object(json!({ "b": typed("integer") })) },
+    });
+    let record = json!({ "m": { "x": { "a": "text", "b": 2 } } });
+    let columns = "(m MAP<STRING, STRUCT<a INT, b INT>>)";
+    let only_b = json!({ "A": null, "B": 2 });
+    assert_eq!(
+        row(&fixture, "map", &object(json!({ "m": values })), &record, columns),
+        json!([{ "x": only_b }])
+    );
+    // The writer validates each record, so it must omit a NULL that the property's type rejects.
+    let fields = "a := CAST(NULL AS INT), b := CAST(NULL AS INT)";
+    fixture
+        .server
+        .execute(&format!("INSERT INTO map VALUES (MAP('k' := STRUCT({fields}), 'x' := STRUCT({fields})));"));
+    let empty = json!({ "A": null, "B": null });
+    fixture.server.expect("SELECT * FROM map;", &json!([[{ "k": empty, "x": empty }], [{ "x": only_b }]]));
+}
+
+#[test]
+fn the_null_of_a_conditional_property_is_written_in_a_form_that_the_schema_accepts() {
+    let fixture = start();
+    let with = |property: Json| json!({ "properties": { "a": property } });
+    let nullable = json!({ "type": ["integer", "null"] });
+    let schemas = [
+        json!({ "anyOf": [with(typed("integer")), with(typed("string"))] }),
+        json!({ "anyOf": [with(typed("integer")), with(nullable)], "required": ["a"] }),
+        json!({ "if": { "properties": { "id": { "const": 1 } } }, "then": with(typed("integer")), "required": ["a"] }),
+    ];
+    for (number, mut schema) in schemas.into_iter().enumerate() {
+        schema["properties"] = json!({ "id": typed("integer") });
+        let topic = format!("t{number}");
+        write_record(&fixture, &topic, &schema, &json!({ "id": 1, "a": 5 }), "(id INT, a INT)");
+        fixture.server.execute(&format!("INSERT INTO {topic} VALUES (2, NULL);"));
+        fixture.server.expect(&format!("SELECT * FROM {topic};"), &json!([[1, 5], [2, null]]));
+    }
+}

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use tidemill_connect_api::{DECIMAL, Field, Schema, SchemaKind, Value};
 use tidemill_schemas::{InvalidData, Json};
 
-use super::{ADDITIONAL_PROPERTIES, EMBEDDED, JSON_DEFAULT, is_object};
+use super::{ADDITIONAL_PROPERTIES, CONDITIONAL, EMBEDDED, JSON_DEFAULT, is_object};
 use crate::Options;
 use crate::mapping::{JSON_UNION, digits, mismatch, or_default, parse_json, union_member};
 
@@ -60,8 +60,10 @@ pub(crate) fn encode(value: &Value, schema: &Schema, options: &Options) -> Resul
                     }
                     continue;
                 }
+                let omits_null =
+                    options.omits_conditional_nulls && field.schema.parameters.contains_key(CONDITIONAL);
                 // A required property may be absent, but not null.
-                if !value.is_null() || field.schema.is_optional {
+                if !value.is_null() || (field.schema.is_optional && !omits_null) {
                     members.push((
                         field.name.to_string(),
                         encode(value, &field.schema, options).map_err(|error| error.in_field(&field.name))?,

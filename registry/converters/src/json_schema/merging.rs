@@ -110,6 +110,10 @@ fn conditional(schema: &Schema) -> Schema {
     Schema { default: None, ..without_listed_default(schema).optional().parameter(CONDITIONAL, true) }
 }
 
+fn is_conditional(schema: &Schema) -> bool {
+    schema.parameters.contains_key(CONDITIONAL)
+}
+
 /// Merges two declarations of a property. A subschema that always applies may still declare the property conditionally,
 /// and the unconditional declaration then decides.
 fn merged_property(
@@ -118,7 +122,6 @@ fn merged_property(
     relation: SubschemaRelation,
     expansion: &mut JsonExpansion,
 ) -> Result<Schema, InvalidSchema> {
-    let is_conditional = |schema: &Schema| schema.parameters.contains_key(CONDITIONAL);
     if relation != SubschemaRelation::Both || is_conditional(first) == is_conditional(second) {
         merged(first, second, relation, expansion)
     } else if is_conditional(first) {
@@ -185,7 +188,7 @@ fn type_parameters(schema: &Schema) -> impl Iterator<Item = (&String, &String)> 
     schema.parameters.iter().filter(|(name, _)| name.as_str() != JSON_DEFAULT)
 }
 
-/// Merges the fields of two structs. If either may apply, a field that only one of them has gets no default.
+/// Merges the fields of two structs. If either may apply, a field that only one of them has is conditional.
 fn merged_fields(
     first: &[Field],
     second: &[Field],
@@ -199,9 +202,9 @@ fn merged_fields(
     if relation == SubschemaRelation::Either {
         let second_names: HashSet<&str> = second.iter().map(|field| &*field.name).collect();
         for field in &mut fields {
-            if field.schema.parameters.contains_key(JSON_DEFAULT) && !second_names.contains(&*field.name) {
+            if !is_conditional(&field.schema) && !second_names.contains(&*field.name) {
                 expansion.count_content(&field.schema)?;
-                field.schema = Arc::new(without_listed_default(&field.schema));
+                field.schema = Arc::new(conditional(&field.schema));
             }
         }
     }

@@ -26,7 +26,7 @@ const NAMESPACE: &str = "io.confluent.connect.json";
 /// The parameter that marks an enum, and the prefix of those with its values.
 const ENUM: &str = "io.confluent.connect.json.Enum";
 /// The parameter that marks a property that only some of the valid objects have with this type.
-const CONDITIONAL: &str = "io.confluent.connect.json.conditional";
+pub const CONDITIONAL: &str = "io.confluent.connect.json.conditional";
 /// The parameter that marks a string whose text is the JSON of an untyped or recursive value.
 const EMBEDDED: &str = "io.confluent.connect.json.embedded";
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidemill_connect_api::{
     DATE, DECIMAL, Field, LogicalType, Schema, SchemaKind, TIME, TIMESTAMP, decimal_scale,
 };
-use tidemill_converters::{DECIMAL_PRECISION, JSON_DEFAULT, is_union};
+use tidemill_converters::{CONDITIONAL, DECIMAL_PRECISION, JSON_DEFAULT, is_union};
 
 use crate::formats::exact_rows::change_event_schema;
 use crate::schema::{SqlType, StructField, is_system};
@@ -107,8 +107,8 @@ pub(in crate::formats) fn sql_type(schema: &Schema, keeps_case: bool) -> Option<
     })
 }
 
-/// Gives a generated schema the field names, unions, time units and JSON defaults of a registered one, so that its values can be
-/// written with that. Returns the name of a field that `target` lacks, if there is one.
+/// Gives a generated schema the field names, unions, time units, JSON defaults and conditions of a registered one, so that
+/// its values can be written with that. Returns the name of a field that `target` lacks, if there is one.
 pub(in crate::formats) fn adapted(own: &Schema, target: &Schema) -> Result<Schema, Arc<str>> {
     let inner = |own: &Arc<Schema>, target: &Arc<Schema>| adapted(own, target).map(Arc::new);
     let kind = match (&own.kind, &target.kind) {
@@ -139,8 +139,10 @@ pub(in crate::formats) fn adapted(own: &Schema, target: &Schema) -> Result<Schem
     };
     let name = if is_union(target) { &target.name } else { &own.name };
     let mut schema = Schema { kind, name: name.clone(), is_optional: target.is_optional, ..own.clone() };
-    if let Some(default) = target.parameters.get(JSON_DEFAULT) {
-        schema.parameters.insert(JSON_DEFAULT.to_owned(), default.clone());
+    for name in [JSON_DEFAULT, CONDITIONAL] {
+        if let Some(value) = target.parameters.get(name) {
+            schema.parameters.insert(name.to_owned(), value.clone());
+        }
     }
     Ok(schema)
 }
