@@ -337,3 +337,23 @@ fn the_null_of_a_conditional_property_is_written_in_a_form_that_the_schema_accep
         fixture.server.expect(&format!("SELECT * FROM {topic};"), &json!([[1, 5], [2, null]]));
     }
 }
+
+#[test]
+fn the_values_of_a_map_with_patterns_keep_their_nullability_and_their_unions() {
+    let fixture = start();
+    let with_union = object(json!({ "u": { "type": ["integer", "string"] } }));
+    let mut values = with_union.clone();
+    values["properties"]["a"] = typed("integer");
+    values["properties"]["c"] = json!({ "type": ["integer", "null"] });
+    values["required"] = json!(["c"]);
+    let patterns = json!({ "^x": object(json!({})), "^y": with_union });
+    let map = json!({ "type": "object", "additionalProperties": values, "patternProperties": patterns });
+    let schema = object(json!({ "m": map }));
+    let record = json!({ "m": { "y": { "u": 1 } } });
+    write_record(&fixture, "declared", &schema, &record, "(m MAP<STRING, STRUCT<a INT, c INT>>)");
+    // The schema accepts only a record that omits `a` and has `c`.
+    let nulls = "STRUCT(a := CAST(NULL AS INT), c := CAST(NULL AS INT))";
+    fixture.server.execute(&format!("INSERT INTO declared VALUES (MAP('k' := {nulls}));"));
+    let inferred = row(&fixture, "inferred", &schema, &record, "");
+    assert_eq!(inferred[0]["y"]["U"]["IO.CONFLUENT.CONNECT.JSON.ONEOF.FIELD.0"], 1, "{inferred}");
+}

@@ -90,7 +90,7 @@ impl MergedFields {
             self.positions.insert(Arc::clone(&other.name), self.fields.len());
             self.fields.push(match relation {
                 SubschemaRelation::Both => other.clone(),
-                _ => Field::new(&other.name, conditional(&other.schema)),
+                _ => Field::new(&other.name, conditional(&other.schema).optional()),
             });
         }
         Ok(())
@@ -105,9 +105,9 @@ impl MergedFields {
     }
 }
 
-/// Returns the schema of a property that may be absent, in which case its default does not apply.
+/// Returns the schema of a property whose declaration may not apply, so that it has no default.
 fn conditional(schema: &Schema) -> Schema {
-    Schema { default: None, ..without_listed_default(schema).optional().parameter(CONDITIONAL, true) }
+    Schema { default: None, ..without_listed_default(schema).parameter(CONDITIONAL, true) }
 }
 
 fn is_conditional(schema: &Schema) -> bool {
@@ -163,7 +163,7 @@ fn without_listed_default(schema: &Schema) -> Schema {
     schema
 }
 
-/// Returns whether two schemas are equal apart from the defaults, descriptions and versions of the value and of its parts.
+/// Returns whether two schemas are equal apart from the defaults, conditions, descriptions and versions of the value and of its parts.
 fn have_same_type(first: &Schema, second: &Schema) -> bool {
     let is_same_field =
         |own: &Field, other: &Field| own.name == other.name && have_same_type(&own.schema, &other.schema);
@@ -185,7 +185,7 @@ fn have_same_type(first: &Schema, second: &Schema) -> bool {
 }
 
 fn type_parameters(schema: &Schema) -> impl Iterator<Item = (&String, &String)> {
-    schema.parameters.iter().filter(|(name, _)| name.as_str() != JSON_DEFAULT)
+    schema.parameters.iter().filter(|(name, _)| ![JSON_DEFAULT, CONDITIONAL].contains(&name.as_str()))
 }
 
 /// Merges the fields of two structs. If either may apply, a field that only one of them has is conditional.
