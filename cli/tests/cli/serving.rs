@@ -120,7 +120,10 @@ fn a_sql_server_returns_free_memory_after_the_purge_delay() {
     let state = format!("ksql.streams.state.dir={}", dir.path().display());
     let mut command =
         tidemill(&["sql", "--listen", "127.0.0.1:0", "--bootstrap-server", broker.address(), "-X", &state]);
-    let log = Process::start(command.env("MIMALLOC_VERBOSE", "1"), &dir.path().join("sql.log")).log();
+    let mut server = Process::start(command.env("MIMALLOC_VERBOSE", "1"), &dir.path().join("sql.log"));
+    let log = server.log();
+    // The process is `timeout`, which passes SIGTERM on to the server, but not SIGKILL.
+    server.stop(Signal::TERM);
     assert!(log.contains("'purge_delay': 25 "), "{log}");
     assert!(log.contains("'arena_purge_mult': 1 "), "{log}");
 }
