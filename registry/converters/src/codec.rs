@@ -272,13 +272,11 @@ impl Encoder {
             }
             #[cfg(feature = "json-schema")]
             (CodecSchema::Json(target), _) => {
-                let mut json = json_schema::encode(value, &self.schema, &self.options)?;
-                // Only the validator knows whether a condition applies, and so whether its properties may be null.
-                if !self.is_derived && target.validate(&json.to_serde()).is_err() {
-                    let options = Options { omits_conditional_nulls: true, ..self.options };
-                    json = json_schema::encode(value, &self.schema, &options)?;
-                    target.validate(&json.to_serde())?;
-                }
+                let json = if self.is_derived {
+                    json_schema::encode(value, &self.schema, &self.options)?
+                } else {
+                    json_schema::encode_valid(value, &self.schema, &self.options, target)?
+                };
                 output.extend(json.to_string().bytes());
             }
         }

@@ -22,7 +22,7 @@ mod protobuf;
 pub use codec::{Decoder, Encoder, Options, export};
 #[cfg(feature = "json-schema")]
 pub use json_schema::{
-    ADDITIONAL_PROPERTIES, CONDITIONAL, JSON_DEFAULT, decode as decode_json, is_inapplicable,
+    ADDITIONAL_PROPERTIES, CONDITIONAL, JSON_DEFAULT, decode as decode_json, has_json_type, is_inapplicable,
     path_of_parsed_text, path_of_replaced_null, ranked_branches,
 };
 pub use mapping::{ALIASES, DECIMAL_PRECISION, FIELD_NUMBER, is_union, scrubbed};

@@ -74,7 +74,9 @@ impl<T> Expansion<T> {
     /// Accounts for the text and the default of an imported type, which each use of a named type copies.
     pub(crate) fn count_content(&mut self, schema: &Schema) -> Result<(), InvalidSchema> {
         self.defaults.check().map_err(|_| {
-            InvalidSchema::new(format!("the defaults of the schema expand to more than {MAX_VALUES} values"))
+            InvalidSchema::new(format!(
+                "the defaults of the schema expand to more than {MAX_VALUES} values, or meet too many alternatives"
+            ))
         })?;
         self.text_bytes += schema.parameters.len() * size_of::<[String; 2]>();
         for (name, value) in &schema.parameters {

@@ -158,7 +158,10 @@ fn array_of_defaults(inner: &str) -> String {
 
 #[test]
 fn a_schema_whose_defaults_expand_exponentially_is_rejected() {
-    let expected = Some("the defaults of the schema expand to more than 1000000 values".to_owned());
+    let expected = Some(
+        "the defaults of the schema expand to more than 1000000 values, or meet too many alternatives"
+            .to_owned(),
+    );
     let json = (0..6).fold(r#"{"type":"integer"}"#.to_owned(), |inner, _| array_of_defaults(&inner));
     assert_eq!(decoder(SchemaType::Json, &json).err(), expected);
 

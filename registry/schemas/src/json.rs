@@ -109,6 +109,22 @@ impl Json {
         }
     }
 
+    /// Removes the member of an object that a JSON pointer (RFC 6901) denotes, if it exists.
+    pub fn remove(&mut self, pointer: &str) {
+        let Some(tokens) = pointer.strip_prefix('/') else { return };
+        let (token, rest) = tokens.split_at(tokens.find('/').unwrap_or(tokens.len()));
+        let name = token.replace("~1", "/").replace("~0", "~");
+        let child = match self {
+            Self::Object(members) if rest.is_empty() => return members.retain(|member| member.0 != name),
+            Self::Object(members) => members.iter_mut().find(|member| member.0 == name).map(|(_, json)| json),
+            Self::Array(elements) => name.parse().ok().and_then(|index: usize| elements.get_mut(index)),
+            _ => None,
+        };
+        if let Some(child) = child {
+            child.remove(rest);
+        }
+    }
+
     /// Returns the members of an object; none for other values.
     #[must_use]
     pub fn members(&self) -> &[(String, Self)] {

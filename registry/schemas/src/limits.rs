@@ -14,6 +14,8 @@ pub const MAX_DEPTH: usize = 128;
 pub const MAX_COMPARISONS: usize = 1_000_000;
 /// A record may decode to this many values, plus one for each of its bytes.
 pub const MAX_VALUES: usize = 1_000_000;
+/// The comparisons of a value with a subschema that a record may need, for each value that it may decode to.
+pub const COMPARISONS_PER_VALUE: usize = 16;
 /// The length of a text that counts as one more value.
 const BYTES_PER_VALUE: usize = 32;
 
@@ -21,6 +23,7 @@ const BYTES_PER_VALUE: usize = 32;
 #[derive(Debug)]
 pub struct Budget {
     values: usize,
+    comparisons: usize,
     depth: usize,
 }
 
@@ -28,7 +31,18 @@ impl Budget {
     /// Creates the budget of a payload of this length.
     #[must_use]
     pub fn new(payload_bytes: usize) -> Self {
-        Self { values: MAX_VALUES.saturating_add(payload_bytes), depth: MAX_DEPTH }
+        let values = MAX_VALUES.saturating_add(payload_bytes);
+        Self { values, comparisons: values.saturating_mul(COMPARISONS_PER_VALUE), depth: MAX_DEPTH }
+    }
+
+    /// Accounts for comparisons of a value with subschemas, such as the branches of a union. A failure exhausts the budget.
+    ///
+    /// # Errors
+    /// [`InvalidData`] if the record exceeds [`COMPARISONS_PER_VALUE`].
+    #[inline]
+    pub fn compare(&mut self, count: usize) -> Result<(), InvalidData> {
+        self.comparisons = self.comparisons.saturating_sub(count);
+        if self.comparisons == 0 { Err(too_many_comparisons()) } else { Ok(()) }
     }
 
     /// Accounts for a container of `count` values. A failure exhausts the budget.
@@ -53,11 +67,14 @@ impl Budget {
         self.spend(text.len() / BYTES_PER_VALUE)
     }
 
-    /// Checks that values are left. A decoder that tries several branches calls it last, because it ignores their errors.
+    /// Checks that the budget is not exhausted. A decoder that tries several branches calls it last, because it ignores their errors.
     ///
     /// # Errors
     /// [`InvalidData`] if the budget is exhausted.
     pub fn check(&self) -> Result<(), InvalidData> {
+        if self.comparisons == 0 {
+            return Err(too_many_comparisons());
+        }
         if self.values == 0 { Err(too_many_values()) } else { Ok(()) }
     }
 
@@ -81,6 +98,13 @@ impl Budget {
 
 fn too_many_values() -> InvalidData {
     InvalidData::new(format!("the record decodes to more than {MAX_VALUES} values beyond its length"))
+}
+
+fn too_many_comparisons() -> InvalidData {
+    InvalidData::new(format!(
+        "matching the record and its defaults with the schema's alternatives takes more than {} comparisons",
+        MAX_VALUES * COMPARISONS_PER_VALUE
+    ))
 }
 
 /// Returns the message for a schema or record that exceeds [`MAX_DEPTH`].

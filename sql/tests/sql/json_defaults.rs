@@ -284,3 +284,88 @@ fn a_record_that_defaults_expand_too_far_is_skipped_with_a_warning() {
     let warnings = fixture.server.warnings("SELECT ARRAY_LENGTH(a) FROM expanding;");
     assert!(warnings.contains("the record decodes to more than 1000000 values"), "{warnings}");
 }
+
+#[test]
+fn each_key_of_a_map_gets_the_defaults_of_the_subschemas_that_match_it() {
+    let fixture = start();
+    let with = |name: &str, default: i32| object(json!({ name: { "type": "integer", "default": default } }));
+    let patterns = json!({ "^x": with("b", 2), "(?<!n)y$": with("a", 3) });
+    let map =
+        json!({ "type": "object", "additionalProperties": with("a", 1), "patternProperties": patterns });
+    let record = json!({ "m": { "ny": {}, "x": {}, "xy": {} } });
+    let columns = "(m MAP<STRING, STRUCT<a INT, b INT>>)";
+    let expected =
+        json!({ "ny": { "A": 1, "B": null }, "x": { "A": null, "B": 2 }, "xy": { "A": 3, "B": 2 } });
+    assert_eq!(row(&fixture, "map", &object(json!({ "m": map })), &record, columns), json!([expected]));
+    let warnings = |key: &str| {
+        let values = format!("MAP('{key}' := STRUCT(a := CAST(NULL AS INT), b := 5))");
+        fixture.server.execute(&format!("INSERT INTO map VALUES ({values}); SHOW TYPES;"))[0]["warnings"]
+            .to_string()
+    };
+    assert_eq!(warnings("x"), "[]");
+    assert!(warnings("k").contains("property m.a cannot be null"));
+}
+
+#[test]
+fn defaults_apply_within_values_that_are_inferred_as_text() {
+    let fixture = start();
+    let node = json!({ "$ref": "#/definitions/node" });
+    let tagged = |tag: &str, default: i32| {
+        object(
+            json!({ "tag": { "const": tag }, "n": { "type": "integer", "default": default }, "next": node }),
+        )
+    };
+    let cases = [
+        (node.clone(), json!({ "next": {} }), "STRUCT<next STRUCT<n INT>>", json!({ "NEXT": { "N": 1 } })),
+        (
+            json!({ "type": "array", "items": [node, tagged("a", 2)], "additionalItems": tagged("b", 3) }),
+            json!([{}, {}, {}]),
+            "ARRAY<STRUCT<n INT>>",
+            json!([{ "N": 1 }, { "N": 2 }, { "N": 3 }]),
+        ),
+        (
+            json!({ "type": "object", "patternProperties": { "^x": node } }),
+            json!({ "x": {}, "y": {} }),
+            "MAP<STRING, STRUCT<n INT, unfit STRING>>",
+            json!({ "x": { "N": 1, "UNFIT": null }, "y": { "N": null, "UNFIT": null } }),
+        ),
+        (
+            json!({ "type": "array", "items": [{ "oneOf": [tagged("a", 2), tagged("b", 3)] }] }),
+            json!([{ "tag": "b" }]),
+            "ARRAY<STRUCT<n INT>>",
+            json!([{ "N": 3 }]),
+        ),
+    ];
+    for (number, (property, value, kind, expected)) in cases.into_iter().enumerate() {
+        let mut schema = object(json!({ "a": property }));
+        schema["definitions"] = json!({ "node": object(json!({
+            "n": { "type": "integer", "default": 1 },
+            "unfit": { "type": "integer", "default": "many" },
+            "next": { "anyOf": [node, typed("null")] },
+        })) });
+        let found =
+            row(&fixture, &format!("t{number}"), &schema, &json!({ "a": value }), &format!("(a {kind})"));
+        assert_eq!(found, json!([expected]), "{property}");
+    }
+}
+
+#[test]
+fn a_default_is_found_after_many_of_the_wrong_type() {
+    let fixture = start();
+    let mut parts = vec![json!({ "default": "many" }); 20];
+    parts.push(json!({ "type": "integer", "default": 3 }));
+    let schema = object(json!({ "a": { "type": "integer", "allOf": parts } }));
+    assert_eq!(row(&fixture, "late", &schema, &json!({}), "(a INT)"), json!([3]));
+}
+
+#[test]
+fn a_record_whose_defaults_meet_too_many_alternatives_is_skipped_with_a_warning() {
+    let fixture = start();
+    let list = json!({ "type": "array", "items": typed("integer") });
+    let union = json!({ "anyOf": vec![list; 200], "default": vec![0; 1_000] });
+    let schema = object(json!({ "a": { "type": "array", "items": object(json!({ "n": union })) } }));
+    let record = json!({ "a": vec![json!({}); 100] });
+    write_record(&fixture, "unions", &schema, &record, "(a ARRAY<STRUCT<n ARRAY<INT>>>)");
+    let warnings = fixture.server.warnings("SELECT ARRAY_LENGTH(a) FROM unions;");
+    assert!(warnings.contains("takes more than 16000000 comparisons"), "{warnings}");
+}

@@ -282,7 +282,7 @@ fn a_record_whose_schema_is_too_large_is_read_with_a_warning() {
     let schema = object(json!({ "id": typed("integer"), "a": (0..10).fold(typed("integer"), level) }));
     assert_eq!(row(&fixture, "large", &schema, &json!({ "id": 1 }), "(id INT)"), json!([1]));
     let warnings = fixture.server.warnings("SELECT * FROM large;");
-    assert!(warnings.contains("without the defaults and logical types of its schema"), "{warnings}");
+    assert!(warnings.contains("without the logical types of its schema"), "{warnings}");
 }
 
 #[test]
@@ -356,4 +356,25 @@ fn the_values_of_a_map_with_patterns_keep_their_nullability_and_their_unions() {
     fixture.server.execute(&format!("INSERT INTO declared VALUES (MAP('k' := {nulls}));"));
     let inferred = row(&fixture, "inferred", &schema, &record, "");
     assert_eq!(inferred[0]["y"]["U"]["IO.CONFLUENT.CONNECT.JSON.ONEOF.FIELD.0"], 1, "{inferred}");
+}
+
+#[test]
+fn only_the_conditional_nulls_that_the_schema_rejects_are_omitted() {
+    let fixture = start();
+    let properties = json!({ "a": typed("integer"), "c": { "type": ["integer", "null"] } });
+    let part = json!({ "properties": properties, "required": ["c"] });
+    let closed = json!({ "properties": { "id": true, "c": properties["c"] }, "required": ["c"], "additionalProperties": false });
+    let other = json!({ "properties": properties, "required": ["a", "other"] });
+    let schemas = [
+        json!({ "if": { "required": ["id"] }, "then": part }),
+        json!({ "anyOf": [part, other] }),
+        json!({ "oneOf": [closed, other] }),
+    ];
+    for (number, mut schema) in schemas.into_iter().enumerate() {
+        schema["properties"] = json!({ "id": typed("integer") });
+        let topic = format!("t{number}");
+        write_record(&fixture, &topic, &schema, &json!({ "id": 1, "c": 5 }), "(id INT, a INT, c INT)");
+        fixture.server.execute(&format!("INSERT INTO {topic} VALUES (2, NULL, NULL);"));
+        fixture.server.expect(&format!("SELECT * FROM {topic};"), &json!([[1, null, 5], [2, null, null]]));
+    }
 }

@@ -104,7 +104,7 @@ impl JsonDecoder<'_> {
         let Some(json) = object.get(&field.name) else { return self.default(&field.schema) };
         self.value(json, &field.schema).or_else(|error| {
             // Like any undeclared property, it is ignored.
-            if is_inapplicable(json, &field.schema) {
+            if is_inapplicable(json, &field.schema, self.budget) {
                 Ok(Value::Null)
             } else {
                 Err(error.in_field(&field.name))
@@ -114,7 +114,7 @@ impl JsonDecoder<'_> {
 
     /// Sets the member that fits the value best.
     fn union(&mut self, json: &Json, members: &[Field]) -> Option<Value> {
-        let (index, value) = ranked_branches(json, members)
+        let (index, value) = ranked_branches(json, members, self.budget)
             .into_iter()
             .find_map(|index| Some((index, self.value(json, &members[index].schema).ok()?)))?;
         let mut values = vec![Value::Null; members.len()];

@@ -5,7 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use tidemill_connect_api::{DECIMAL, Field, Schema, SchemaKind, Value};
 use tidemill_schemas::{InvalidData, Json};
 
-use super::{ADDITIONAL_PROPERTIES, CONDITIONAL, EMBEDDED, JSON_DEFAULT, is_object};
+use super::merging::is_conditional;
+use super::{ADDITIONAL_PROPERTIES, EMBEDDED, is_object};
 use crate::Options;
 use crate::mapping::{JSON_UNION, digits, mismatch, or_default, parse_json, union_member};
 
@@ -60,8 +61,7 @@ pub(crate) fn encode(value: &Value, schema: &Schema, options: &Options) -> Resul
                     }
                     continue;
                 }
-                let omits_null =
-                    options.omits_conditional_nulls && field.schema.parameters.contains_key(CONDITIONAL);
+                let omits_null = options.omits_conditional_nulls && is_conditional(&field.schema);
                 // A required property may be absent, but not null.
                 if !value.is_null() || (field.schema.is_optional && !omits_null) {
                     members.push((
@@ -80,44 +80,25 @@ pub(crate) fn encode(value: &Value, schema: &Schema, options: &Options) -> Resul
 /// path of the root is empty. [`ADDITIONAL_PROPERTIES`] is exempt, because its text is always meant as JSON.
 #[must_use]
 pub fn path_of_parsed_text<'a>(value: &Value, schema: &'a Schema) -> Option<Vec<&'a str>> {
-    find_path(value, schema, |value, schema| {
-        schema.parameters.contains_key(EMBEDDED)
-            && value.as_text().is_some_and(|text| parse_json(text).is_ok())
-    })
-}
-
-/// Returns the path of a null that its schema does not allow, and that readers therefore replace with a [`JSON_DEFAULT`].
-#[must_use]
-pub fn path_of_replaced_null<'a>(value: &Value, schema: &'a Schema) -> Option<Vec<&'a str>> {
-    find_path(value, schema, |value, schema| {
-        value.is_null()
-            && !schema.is_optional
-            && schema.parameters.get(JSON_DEFAULT).is_some_and(|text| text != "null")
-    })
-}
-
-/// Returns the property names that lead to the first scalar or null that `is_wanted` accepts.
-fn find_path<'a>(
-    value: &Value,
-    schema: &'a Schema,
-    is_wanted: fn(&Value, &Schema) -> bool,
-) -> Option<Vec<&'a str>> {
     match (value, &schema.kind) {
         (Value::Array(values), SchemaKind::Array(element)) => {
-            values.iter().find_map(|value| find_path(value, element, is_wanted))
+            values.iter().find_map(|value| path_of_parsed_text(value, element))
         }
         (Value::Map(entries), SchemaKind::Map(_, element)) => {
-            entries.iter().find_map(|(_, value)| find_path(value, element, is_wanted))
+            entries.iter().find_map(|(_, value)| path_of_parsed_text(value, element))
         }
         (Value::Struct(values), SchemaKind::Struct(fields)) => {
             let mut members =
                 fields.iter().zip(values).filter(|(field, _)| *field.name != *ADDITIONAL_PROPERTIES);
             members.find_map(|(Field { name, schema }, value)| {
-                let mut path = find_path(value, schema, is_wanted)?;
+                let mut path = path_of_parsed_text(value, schema)?;
                 path.insert(0, name);
                 Some(path)
             })
         }
-        _ => is_wanted(value, schema).then(Vec::new),
+        (Value::String(text), _) if schema.parameters.contains_key(EMBEDDED) => {
+            parse_json(text).is_ok().then(Vec::new)
+        }
+        _ => None,
     }
 }

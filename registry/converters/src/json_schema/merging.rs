@@ -46,7 +46,8 @@ fn is_scalar(schema: &Schema) -> bool {
 
 /// Returns whether a default has a JSON type that the schema allows. Its range and its parts are left to the reader, which
 /// treats them like those of a record's value.
-pub(super) fn has_json_type(default: &Json, schema: &Schema) -> bool {
+#[must_use]
+pub fn has_json_type(default: &Json, schema: &Schema) -> bool {
     match (&schema.kind, default) {
         (_, Json::Null) => true,
         _ if schema.parameters.contains_key(EMBEDDED) => true,
@@ -110,7 +111,7 @@ fn conditional(schema: &Schema) -> Schema {
     Schema { default: None, ..without_listed_default(schema).parameter(CONDITIONAL, true) }
 }
 
-fn is_conditional(schema: &Schema) -> bool {
+pub(super) fn is_conditional(schema: &Schema) -> bool {
     schema.parameters.contains_key(CONDITIONAL)
 }
 

@@ -1,7 +1,8 @@
 //! The mapping of `JsonSchemaConverter`.
 //!
 //! A JSON schema constrains values, and several of its parts can describe one value. `import` finds them with
-//! `applicators` and combines them with `merging`. `branches` chooses the member of a union.
+//! `applicators` and combines them with `merging`. `branches` chooses the member of a union, and `nulls`
+//! the nulls that a record omits.
 
 mod applicators;
 mod branches;
@@ -10,13 +11,17 @@ mod encode;
 mod export;
 mod import;
 mod merging;
+mod nulls;
 
 pub use branches::{is_inapplicable, ranked_branches};
 pub use decode::decode;
 pub(crate) use encode::encode;
-pub use encode::{path_of_parsed_text, path_of_replaced_null};
+pub use encode::path_of_parsed_text;
 pub(crate) use export::export;
 pub(crate) use import::import;
+pub use merging::has_json_type;
+pub(crate) use nulls::encode_valid;
+pub use nulls::path_of_replaced_null;
 
 /// The expansion of a JSON schema, whose parts are identified by their address.
 type JsonExpansion = crate::mapping::Expansion<*const tidemill_schemas::Json>;

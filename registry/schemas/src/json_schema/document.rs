@@ -1,8 +1,10 @@
 //! A JSON schema with the documents that it references.
 
 use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
 
-use jsonschema::{Draft, Retrieve, Uri, Validator};
+use jsonschema::error::ValidationErrorKind;
+use jsonschema::{Draft, Retrieve, Uri, ValidationError, Validator};
 use percent_encoding::percent_decode_str;
 
 use crate::limits::MAX_DEPTH;
@@ -14,6 +16,9 @@ pub struct JsonSchema {
     /// The schema itself, and then its dependencies by name.
     documents: Vec<(String, Json)>,
     validator: Validator,
+    has_defaults: bool,
+    /// The keys of `patternProperties` that were used, each compiled to a validator of strings.
+    patterns: Mutex<HashMap<String, Option<Validator>>>,
 }
 
 /// A part of a JSON schema, or of a document that it references.
@@ -78,7 +83,23 @@ impl JsonSchema {
         let options = options.with_base_uri("registry://schema/").with_retriever(References(references));
         let validator = options.build(&root);
         let validator = validator.map_err(|error| InvalidSchema::new(describe(&error)))?;
-        Ok(Self { documents, validator })
+        let has_default = |json: &Json| json.get("default").is_some();
+        let has_defaults = documents.iter().any(|(_, document)| search(document, &has_default).is_some());
+        Ok(Self { documents, validator, has_defaults, patterns: Mutex::default() })
+    }
+
+    /// Returns false if neither the schema nor its references have a default.
+    #[must_use]
+    pub fn has_defaults(&self) -> bool {
+        self.has_defaults
+    }
+
+    /// Matches the name of a property as the validator does.
+    pub(super) fn matches_pattern(&self, pattern: &str, name: &str) -> bool {
+        let mut patterns = self.patterns.lock().unwrap_or_else(PoisonError::into_inner);
+        let compile = || jsonschema::draft7::new(&serde_json::json!({ "pattern": pattern })).ok();
+        let validator = patterns.entry(pattern.to_owned()).or_insert_with(compile);
+        validator.as_ref().is_some_and(|validator| validator.is_valid(&name.into()))
     }
 
     /// Returns the schema's own document.
@@ -101,12 +122,49 @@ impl JsonSchema {
         self.validator.validate(value).map_err(|error| InvalidData::new(describe(&error)))
     }
 
+    /// Returns the JSON pointers of the properties that cause the violations of a value; none if it is valid. Returns `None`
+    /// if a violation has another cause than a property for which `may_omit` is true.
+    #[must_use]
+    pub fn properties_to_omit(
+        &self,
+        value: &serde_json::Value,
+        may_omit: &dyn Fn(&str) -> bool,
+    ) -> Option<Vec<String>> {
+        let errors: Vec<ValidationError<'_>> = self.validator.iter_errors(value).collect();
+        rejected_properties(&errors, may_omit)
+    }
+
     pub(crate) fn incompatibilities(&self, writer: &Self) -> Vec<Incompatibility> {
         super::comparison::incompatibilities(self.root(), writer.root())
     }
 }
 
-fn describe(error: &jsonschema::ValidationError<'_>) -> String {
+/// Returns the pointers of the properties behind all the errors. Of several alternatives, the one with the fewest counts.
+fn rejected_properties(
+    errors: &[ValidationError<'_>],
+    may_omit: &dyn Fn(&str) -> bool,
+) -> Option<Vec<String>> {
+    let mut pointers = Vec::new();
+    for error in errors {
+        let path = error.instance_path();
+        match error.kind() {
+            _ if may_omit(path.as_str()) => pointers.push(path.to_string()),
+            ValidationErrorKind::AnyOf { context } | ValidationErrorKind::OneOfNotValid { context } => {
+                let of_alternatives =
+                    context.iter().filter_map(|errors| rejected_properties(errors, may_omit));
+                pointers.extend(of_alternatives.min_by_key(Vec::len)?);
+            }
+            ValidationErrorKind::AdditionalProperties { unexpected }
+            | ValidationErrorKind::UnevaluatedProperties { unexpected } => {
+                pointers.extend(unexpected.iter().map(|name| path.join(name.as_str()).to_string()));
+            }
+            _ => return None,
+        }
+    }
+    pointers.iter().all(|pointer| may_omit(pointer)).then_some(pointers)
+}
+
+fn describe(error: &ValidationError<'_>) -> String {
     let reason: String = error.to_string().chars().take(300).collect();
     match error.instance_path().to_string().as_str() {
         "" => reason,

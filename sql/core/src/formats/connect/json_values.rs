@@ -2,18 +2,22 @@
 //!
 //! A JSON schema constrains a record and does not lay it out, so a column gets the record's property whatever the shape of
 //! the schema. The writer's schema only adds what the record does not say: the default of an absent property, Connect's
-//! logical types, and the branch of a union.
+//! logical types, and the branch of a union. These come from the schema's import. A default that the import lacks, as in a
+//! recursive value or under a pattern, is searched in the schema itself.
 
 use std::sync::Arc;
 
 use tidemill_connect_api::{Field, LogicalType, Schema, SchemaKind};
 use tidemill_converters::{
-    ADDITIONAL_PROPERTIES, JSON_DEFAULT, Options, decode_json, is_inapplicable, is_union, ranked_branches,
+    ADDITIONAL_PROPERTIES, JSON_DEFAULT, Options, decode_json, has_json_type, is_inapplicable, is_union,
+    ranked_branches,
 };
 use tidemill_schemas::Json;
+use tidemill_schemas::json_schema::{Applicable, DefaultSearch, JsonSchema, ValuePath};
 use tidemill_schemas::limits::Budget;
 
 use super::coercion::{Coercion, Rules};
+use super::json_losses::{DefaultId, Losses, Misfit, UnfitDefault};
 use crate::formats::FormatError;
 use crate::formats::scalar::from_text;
 use crate::schema::{SqlType, StructField};
@@ -23,51 +27,11 @@ use crate::value::{Value, nulls};
 const UNION_FIELD: &str = "io.confluent.connect.json.OneOf.field.";
 
 /// Reads one value, and counts what its type does not hold exactly.
-pub(in crate::formats) struct JsonReader {
+pub(in crate::formats) struct JsonReader<'s> {
+    defaults: DefaultSearch<'s>,
     options: Options,
     budget: Budget,
     losses: Losses,
-}
-
-/// What the types of the columns do not hold.
-#[derive(Default)]
-pub(in crate::formats) struct Losses {
-    misfit: Misfit,
-    /// A property that is ignored because the schema does not declare it, although all the declared ones have columns.
-    pub(in crate::formats) undeclared: Option<String>,
-    pub(in crate::formats) unfit_default: Option<UnfitDefault>,
-    /// The defaults that have a field and fit it.
-    kept_defaults: Vec<DefaultId>,
-}
-
-impl Losses {
-    /// Compares two readings of one value. The values of the record decide. A default only breaks a tie, in favour
-    /// of a type that holds the default that the other one cannot hold, and has no unfit default itself.
-    fn are_less_than(&self, other: &Self) -> bool {
-        let keeps_unfit_default = self.unfit_default.is_none()
-            && other.unfit_default.as_ref().is_some_and(|unfit| self.kept_defaults.contains(&unfit.id));
-        self.misfit < other.misfit || (self.misfit == other.misfit && keeps_unfit_default)
-    }
-}
-
-/// Identifies a default by the address of its schema.
-type DefaultId = *const Schema;
-
-/// A default that is read as NULL, because its column cannot hold it.
-pub(in crate::formats) struct UnfitDefault {
-    id: DefaultId,
-    /// Its JSON.
-    pub(in crate::formats) text: String,
-    /// The innermost column or field that contains it.
-    pub(in crate::formats) field: Option<Arc<str>>,
-}
-
-/// The fields are in the order of their weight.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Misfit {
-    lost_values: usize,
-    /// The values that have changed between text and another type.
-    conversions: usize,
 }
 
 /// A value that was read into one field of a union's `STRUCT`.
@@ -86,6 +50,14 @@ struct Declaration<'a> {
     branch: Option<Branch<'a>>,
 }
 
+/// An object that is read into the fields of a `STRUCT`.
+#[derive(Clone, Copy)]
+struct DeclaredObject<'a> {
+    path: &'a ValuePath<'a>,
+    declared: Declaration<'a>,
+    fields: &'a [StructField],
+}
+
 #[derive(Clone, Copy)]
 struct Branch<'a> {
     position: usize,
@@ -94,13 +66,13 @@ struct Branch<'a> {
 }
 
 impl<'a> Declaration<'a> {
-    fn of(json: &Json, schema: Option<&'a Schema>) -> Self {
+    fn of(json: &Json, schema: Option<&'a Schema>, budget: &mut Budget) -> Self {
         match schema {
             Some(union) if is_union(union) => {
-                let best = ranked_branches(json, union.fields()).first().copied();
+                let best = ranked_branches(json, union.fields(), budget).first().copied();
                 let branch =
                     best.map(|position| Branch { position, schema: &union.fields()[position].schema });
-                Self { branch, ..Self::of(json, branch.map(|branch| branch.schema)) }
+                Self { branch, ..Self::of(json, branch.map(|branch| branch.schema), budget) }
             }
             Some(schema)
                 if schema.is_named(LogicalType::Json.name()) && schema.kind == SchemaKind::String =>
@@ -154,9 +126,14 @@ fn mismatch(json: &Json, kind: &SqlType) -> FormatError {
     FormatError::TypeMismatch { found: json.type_name().to_owned(), kind: kind.clone() }
 }
 
-impl JsonReader {
-    pub(in crate::formats) fn new(options: Options, payload_bytes: usize) -> Self {
-        Self { options, budget: Budget::new(payload_bytes), losses: Losses::default() }
+impl<'s> JsonReader<'s> {
+    pub(in crate::formats) fn new(writer: &'s JsonSchema, options: Options, payload_bytes: usize) -> Self {
+        Self {
+            defaults: DefaultSearch::new(writer),
+            options,
+            budget: Budget::new(payload_bytes),
+            losses: Losses::default(),
+        }
     }
 
     /// Ends a record, and fails if it has exceeded the budget.
@@ -168,64 +145,121 @@ impl JsonReader {
     /// Reads a value. `schema` is the import of its subschema.
     pub(in crate::formats) fn read(
         &mut self,
-        json: &Json,
+        path: &ValuePath<'_>,
         schema: Option<&Schema>,
         kind: &SqlType,
     ) -> Result<Value, FormatError> {
-        if *json == Json::Null {
+        if *path.json == Json::Null {
             return schema
                 .filter(|schema| !schema.is_optional && schema.default.is_some())
-                .map_or(Ok(Value::Null), |schema| self.default(schema, kind));
+                .map_or(Ok(Value::Null), |schema| self.imported_default(path, schema, kind));
         }
-        self.read_declared(json, Declaration::of(json, schema), kind)
+        let declared = Declaration::of(path.json, schema, &mut self.budget);
+        self.read_declared(path, declared, kind)
     }
 
-    /// Reads the default of a property as if the record had it, or returns NULL if the column gets none.
-    fn default(&mut self, schema: &Schema, kind: &SqlType) -> Result<Value, FormatError> {
+    /// Reads the default of a field whose property the object lacks. `applicable` caches the object's subschemas.
+    fn absent_property(
+        &mut self,
+        object: &DeclaredObject<'_>,
+        field: &StructField,
+        applicable: &mut Option<Applicable<'s>>,
+    ) -> Result<Value, FormatError> {
+        let schema_fields = object.declared.schema.map_or(&[][..], Schema::fields);
+        let position = position_of(field, object.fields, schema_fields.iter().map(|known| &*known.name));
+        let imported = position.map(|position| &schema_fields[position]);
+        if let Some(Field { name, schema }) = imported
+            && schema.parameters.contains_key(JSON_DEFAULT)
+        {
+            return self.imported_default(&object.path.property(name, &Json::Null), schema, &field.kind);
+        }
+        let applicable = match applicable {
+            Some(applicable) => applicable,
+            None => applicable.insert(self.defaults.applicable(object.path, &mut self.budget)?),
+        };
+        let position = position_of(field, object.fields, applicable.property_names());
+        let name = position.and_then(|position| applicable.property_names().nth(position));
+        let Some(name) = name else { return Ok(Value::Null) };
+        let schema = object.declared.property(name);
+        let default = self.defaults.default_of(applicable, name, &mut self.budget)?;
+        let Some(default) =
+            default.filter(|default| schema.is_none_or(|schema| has_json_type(default, schema)))
+        else {
+            return Ok(Value::Null);
+        };
+        self.budget.spend_text(&default.to_string())?;
+        let id = std::ptr::from_ref(default).cast();
+        Ok(self.default(&object.path.property(name, default), id, schema, &field.kind))
+    }
+
+    /// Reads the default in the import of a subschema in place of the value at `path`, or returns NULL if it has none.
+    fn imported_default(
+        &mut self,
+        path: &ValuePath<'_>,
+        schema: &Schema,
+        kind: &SqlType,
+    ) -> Result<Value, FormatError> {
         let Some(text) = schema.parameters.get(JSON_DEFAULT) else { return Ok(Value::Null) };
         self.budget.spend_text(text)?;
         let json = Json::parse(text.as_bytes()).expect("the import has printed the default");
-        if json == Json::Null {
-            return Ok(Value::Null);
+        let mut path = *path;
+        path.json = &json;
+        Ok(self.default(&path, std::ptr::from_ref(schema).cast(), Some(schema), kind))
+    }
+
+    /// Reads a default as if the record had it. It is NULL if it does not fit its type.
+    fn default(
+        &mut self,
+        path: &ValuePath<'_>,
+        id: DefaultId,
+        schema: Option<&Schema>,
+        kind: &SqlType,
+    ) -> Value {
+        if *path.json == Json::Null {
+            return Value::Null;
         }
-        let (value, losses) = self.read_apart(&json, Declaration::of(&json, Some(schema)), kind);
+        let declared = Declaration::of(path.json, schema, &mut self.budget);
+        let (value, losses) = self.read_apart(path, declared, kind);
         let unfit_default = match value {
             Ok(_) => {
-                self.losses.kept_defaults.push(schema);
+                self.losses.kept_defaults.push(id);
                 self.losses.kept_defaults.extend(losses.kept_defaults);
                 self.losses.undeclared = self.losses.undeclared.take().or(losses.undeclared);
                 losses.unfit_default
             }
-            Err(_) => Some(UnfitDefault { id: schema, text: text.clone(), field: None }),
+            Err(_) => Some(UnfitDefault { id, text: path.json.to_string(), field: None }),
         };
         self.losses.unfit_default = self.losses.unfit_default.take().or(unfit_default);
-        Ok(value.unwrap_or(Value::Null))
+        value.unwrap_or(Value::Null)
     }
 
     /// Reads a value, and returns its losses instead of adding them to those of the record.
     fn read_apart(
         &mut self,
-        json: &Json,
+        path: &ValuePath<'_>,
         declared: Declaration<'_>,
         kind: &SqlType,
     ) -> (Result<Value, FormatError>, Losses) {
         let earlier = std::mem::take(&mut self.losses);
-        let value = self.read_declared(json, declared, kind);
+        let value = self.read_declared(path, declared, kind);
         (value, std::mem::replace(&mut self.losses, earlier))
     }
 
     fn read_declared(
         &mut self,
-        json: &Json,
+        path: &ValuePath<'_>,
         declared: Declaration<'_>,
         kind: &SqlType,
     ) -> Result<Value, FormatError> {
         self.budget.spend(if let SqlType::Struct(fields) = kind { fields.len() } else { 1 })?;
+        let json = path.json;
         match (json, kind) {
             (_, SqlType::Struct(fields)) if is_alternative(json, fields) => {
-                self.alternative(json, declared, fields)
+                self.alternative(path, declared, fields)
             }
-            (Json::Object(properties), SqlType::Struct(fields)) => self.object(properties, declared, fields),
+            (Json::Object(_), SqlType::Struct(fields)) => {
+                self.object(&DeclaredObject { path, declared, fields })
+            }
             (_, SqlType::Struct(fields)) => {
                 let position = fields.iter().position(|field| *field.name == *ADDITIONAL_PROPERTIES);
                 let position = position.ok_or_else(|| mismatch(json, kind))?;
@@ -235,7 +269,7 @@ impl JsonReader {
                     (Json::String(text), SqlType::String) if Json::parse(text.as_bytes()).is_ok() => {
                         Value::text(json.to_string())
                     }
-                    (_, kind) => self.read(json, None, kind)?,
+                    (_, kind) => self.read(path, None, kind)?,
                 };
                 self.losses.misfit.conversions += 1;
                 Ok(Value::structure(row))
@@ -245,12 +279,16 @@ impl JsonReader {
                     Some(SchemaKind::Array(element)) => Some(&**element),
                     _ => None,
                 };
-                let values = elements.iter().map(|element| self.read(element, schema, kind));
+                let values = elements
+                    .iter()
+                    .enumerate()
+                    .map(|(index, element)| self.read(&path.element(index, element), schema, kind));
                 values.collect::<Result<_, _>>().map(Value::array)
             }
             (Json::Object(properties), SqlType::Map(_, kind)) => {
                 let entry = |(name, value): &(String, Json)| {
-                    Ok((Value::text(name.as_str()), self.read(value, declared.property(name), kind)?))
+                    let value = self.read(&path.property(name, value), declared.property(name), kind)?;
+                    Ok((Value::text(name.as_str()), value))
                 };
                 properties.iter().map(entry).collect::<Result<_, FormatError>>().map(Value::map_by_text)
             }
@@ -258,17 +296,14 @@ impl JsonReader {
         }
     }
 
-    fn object(
-        &mut self,
-        properties: &[(String, Json)],
-        declared: Declaration<'_>,
-        fields: &[StructField],
-    ) -> Result<Value, FormatError> {
+    fn object(&mut self, object: &DeclaredObject<'_>) -> Result<Value, FormatError> {
+        let DeclaredObject { path, declared, fields } = *object;
+        let properties = path.json.members();
         let mut row: Vec<Value> = nulls(fields.len());
         let mut are_read = vec![false; properties.len()];
         let mut place_of_others = None;
         let mut inapplicable = None;
-        let schema_fields = declared.schema.map_or(&[][..], Schema::fields);
+        let mut applicable = None;
         for (index, field) in fields.iter().enumerate() {
             let in_column =
                 |reason| FormatError::Column { name: field.name.to_string(), reason: Box::new(reason) };
@@ -276,23 +311,24 @@ impl JsonReader {
                 position_of(field, fields, properties.iter().map(|(name, _)| name.as_str()))
             {
                 let (name, json) = &properties[position];
-                match self.read(json, declared.property(name), &field.kind) {
+                let schema = declared.property(name);
+                match self.read(&path.property(name, json), schema, &field.kind) {
                     Ok(value) => {
                         are_read[position] = true;
                         row[index] = value;
                     }
                     // The schema does not declare the property for this object.
-                    Err(_) if declared.property(name).is_some_and(|schema| is_inapplicable(json, schema)) => {
+                    Err(_)
+                        if schema.is_some_and(|schema| is_inapplicable(json, schema, &mut self.budget)) =>
+                    {
                         inapplicable = Some(name);
                     }
                     Err(reason) => return Err(in_column(reason)),
                 }
             } else if *field.name == *ADDITIONAL_PROPERTIES {
                 place_of_others = Some(index);
-            } else if let Some(position) =
-                position_of(field, fields, schema_fields.iter().map(|known| &*known.name))
-            {
-                row[index] = self.default(&schema_fields[position].schema, &field.kind).map_err(in_column)?;
+            } else {
+                row[index] = self.absent_property(object, field, &mut applicable).map_err(in_column)?;
             }
             if let Some(default) = &mut self.losses.unfit_default {
                 default.field.get_or_insert_with(|| Arc::clone(&field.name));
@@ -303,7 +339,10 @@ impl JsonReader {
             Some(index) => {
                 let others: Vec<(String, Json)> = others.cloned().collect();
                 if !others.is_empty() {
-                    row[index] = self.read(&Json::Object(others), None, &fields[index].kind)?;
+                    let others = Json::Object(others);
+                    let mut path = *path;
+                    path.json = &others;
+                    row[index] = self.read(&path, None, &fields[index].kind)?;
                 }
             }
             None => {
@@ -331,18 +370,20 @@ impl JsonReader {
     /// fits exactly; another version of the schema may have its branches in another order.
     fn alternative(
         &mut self,
-        json: &Json,
+        path: &ValuePath<'_>,
         declared: Declaration<'_>,
         fields: &[StructField],
     ) -> Result<Value, FormatError> {
         let preferred =
             declared.branch.map(|branch| branch.position).filter(|position| *position < fields.len());
-        let inner = declared.branch.map_or(declared, |branch| Declaration::of(json, Some(branch.schema)));
+        let inner = declared
+            .branch
+            .map_or(declared, |branch| Declaration::of(path.json, Some(branch.schema), &mut self.budget));
         let positions =
             preferred.into_iter().chain((0..fields.len()).filter(|index| Some(*index) != preferred));
         let mut best: Option<Candidate> = None;
         for position in positions {
-            let (Ok(value), losses) = self.read_apart(json, inner, &fields[position].kind) else { continue };
+            let (Ok(value), losses) = self.read_apart(path, inner, &fields[position].kind) else { continue };
             let is_exact = losses.misfit == Misfit::default() && losses.unfit_default.is_none();
             if best.as_ref().is_none_or(|best| losses.are_less_than(&best.losses)) {
                 best = Some(Candidate { losses, position, value });
@@ -352,7 +393,7 @@ impl JsonReader {
             }
         }
         let Candidate { losses, position, value } =
-            best.ok_or_else(|| mismatch(json, &SqlType::Struct(fields.to_vec())))?;
+            best.ok_or_else(|| mismatch(path.json, &SqlType::Struct(fields.to_vec())))?;
         self.losses.misfit.lost_values += losses.misfit.lost_values;
         self.losses.kept_defaults.extend(losses.kept_defaults);
         self.losses.misfit.conversions += losses.misfit.conversions;

@@ -5,6 +5,7 @@
 //! names. `json_values` reads JSON, which needs no schema.
 
 mod coercion;
+mod json_losses;
 mod json_values;
 mod names;
 mod oneofs;

@@ -6,6 +6,7 @@ use tidemill_connect_api::json::shortened;
 use tidemill_connect_api::{Schema, SchemaKind};
 use tidemill_converters::{ADDITIONAL_PROPERTIES, Decoder};
 use tidemill_registry_client::ParsedSchema;
+use tidemill_schemas::json_schema::{JsonSchema, ValuePath};
 use tidemill_schemas::{InvalidSchema, Json};
 
 use super::reading;
@@ -17,6 +18,7 @@ use crate::value::Value;
 
 /// Reads the records of one schema.
 pub(super) struct JsonRows {
+    writer: Arc<JsonSchema>,
     /// An error if the schema is too large to import. Its records are readable without it.
     schema: Result<Arc<Schema>, InvalidSchema>,
     /// A `STRUCT` of the columns that are read.
@@ -30,14 +32,15 @@ pub(super) struct JsonRows {
 
 impl JsonRows {
     pub(super) fn new(
-        writer: &ParsedSchema,
+        writer: &Arc<JsonSchema>,
         columns: &[Column],
         needed: &Needed,
         is_unwrapped: bool,
     ) -> Self {
         let mut options = reading();
         options.lists_defaults = true;
-        let schema = Decoder::new(writer, None, options).map(|decoder| Arc::clone(decoder.schema()));
+        let schema = Decoder::new(&ParsedSchema::Json(Arc::clone(writer)), None, options)
+            .map(|decoder| Arc::clone(decoder.schema()));
         // These columns depend on the others: the rest of an object, an alternative, and names that differ only in case.
         let is_dependent = |column: &Column| {
             *column.name == *ADDITIONAL_PROPERTIES
@@ -56,6 +59,7 @@ impl JsonRows {
         let is_map = matches!(only_column, Some(SqlType::Map(..)))
             && schema.as_ref().is_ok_and(|schema| matches!(schema.kind, SchemaKind::Map(..)));
         Self {
+            writer: Arc::clone(writer),
             schema,
             row: SqlType::Struct(positions.iter().map(field).collect()),
             positions,
@@ -73,7 +77,7 @@ impl JsonRows {
     ) -> Result<bool, FormatError> {
         let json =
             Json::parse(payload).map_err(|error| FormatError::InvalidJson { error: error.to_string() })?;
-        let mut reader = JsonReader::new(reading(), payload.len());
+        let mut reader = JsonReader::new(&self.writer, reading(), payload.len());
         let has_row = self.read_row(&json, &mut reader, places);
         let losses = reader.finish()?;
         let has_row = has_row?;
@@ -93,9 +97,7 @@ impl JsonRows {
         }
         if let Err(reason) = &self.schema {
             warnings.add(WarningKind::OversizedSchema, || {
-                format!(
-                    "a record is read without the defaults and logical types of its schema, because {reason}"
-                )
+                format!("a record is read without the logical types of its schema, because {reason}")
             });
         }
         // Release 0.2 gave such a column the whole record.
@@ -117,15 +119,17 @@ impl JsonRows {
     fn read_row(
         &self,
         json: &Json,
-        reader: &mut JsonReader,
+        reader: &mut JsonReader<'_>,
         places: &mut [Value],
     ) -> Result<bool, FormatError> {
         let is_single = self.is_unwrapped || !matches!(json, Json::Object(_) | Json::Null);
         if let Some(kind) = self.only_column.as_ref().filter(|_| is_single) {
-            places[0] = reader.read(json, self.schema.as_deref().ok(), kind)?;
+            places[0] = reader.read(&ValuePath::root(json), self.schema.as_deref().ok(), kind)?;
             return Ok(true);
         }
-        let Value::Struct(row) = reader.read(json, self.schema.as_deref().ok(), &self.row)? else {
+        let Value::Struct(row) =
+            reader.read(&ValuePath::root(json), self.schema.as_deref().ok(), &self.row)?
+        else {
             return Ok(false);
         };
         for (position, value) in self.positions.iter().zip(row.iter()) {

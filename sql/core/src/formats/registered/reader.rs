@@ -168,12 +168,9 @@ impl RegisteredReader {
             return Ok(plan);
         }
         let reading = match &writer.schema {
-            ParsedSchema::Json(_) => PayloadDecoder::Json(JsonRows::new(
-                &writer.schema,
-                &self.columns,
-                &self.needed,
-                self.is_unwrapped,
-            )),
+            ParsedSchema::Json(schema) => {
+                PayloadDecoder::Json(JsonRows::new(schema, &self.columns, &self.needed, self.is_unwrapped))
+            }
             schema => {
                 let decoder = Decoder::new(schema, message.as_deref(), reading())
                     .map_err(|error| RecordError::unreadable_schema(writer.id, error))?;

@@ -37,6 +37,7 @@ struct WriterSchema {
     header: Vec<u8>,
     schema: Arc<Schema>,
     encoder: Encoder,
+    registered: ParsedSchema,
 }
 
 /// Names the value at a path of properties.
@@ -96,11 +97,12 @@ impl RegisteredWriter {
             _ if self.has_envelope => connect_value(&debezium::envelope(values), schema, is_protobuf)?,
             _ => connect_struct(values, schema, is_protobuf)?,
         };
+        let payload_start = output.len();
         target.encoder.encode(&value, output)?;
         // A generated schema gives every field a type.
         if self.definition.schema_type == SchemaType::Json && !Arc::ptr_eq(schema, &self.schema) {
             self.warn_of_parsed_text(&value, schema);
-            self.warn_of_replaced_null(&value, schema);
+            self.warn_of_replaced_null(&value, target, &output[payload_start..]);
         }
         Ok(true)
     }
@@ -121,11 +123,12 @@ impl RegisteredWriter {
         });
     }
 
-    fn warn_of_replaced_null(&self, value: &ConnectValue, schema: &Schema) {
+    fn warn_of_replaced_null(&self, value: &ConnectValue, target: &WriterSchema, payload: &[u8]) {
         if self.warnings.has(WarningKind::ReplacedNull) {
             return;
         }
-        let Some(path) = path_of_replaced_null(value, schema) else { return };
+        let ParsedSchema::Json(registered) = &target.registered else { return };
+        let Some(path) = path_of_replaced_null(value, &target.schema, payload, registered) else { return };
         let place = place_of(&path);
         self.warnings.add(WarningKind::ReplacedNull, || {
             format!(
@@ -199,6 +202,7 @@ impl RegisteredWriter {
             header: [&wire::header(registered.id)[..], &encoder.prefix()].concat(),
             schema,
             encoder,
+            registered: registered.schema.clone(),
         })
     }
 }
