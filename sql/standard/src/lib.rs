@@ -80,7 +80,7 @@ pub use postgres::{NUMERIC_SUM, PostgresFunction};
 pub use query::{BatchEngine, BatchLimits, ProgramPlanner, Requester};
 pub use reader::{Offsets, Ranges, SourceReader};
 pub use row_program::{Checkpoint, ProgramInput, RowProgram};
-pub use shared::{QueryResources, RowFunction, Template};
+pub use shared::{QueryResources, RowFunction, Template, with_first_failure};
 pub use source_table::{schema as source_schema, source_columns};
 pub use statement::{ParseError, QuerySettings, StandardQuery};
 pub use table_state::values as row_values;

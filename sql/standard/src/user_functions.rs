@@ -17,7 +17,7 @@ use datafusion::logical_expr::{
 use datafusion::prelude::SessionContext;
 use tidemill_sql_core::schema::{SqlType, StructField};
 use tidemill_sql_core::value::{SqlValue, Value, memory_bytes};
-use tidemill_sql_ksql::engine::{SqlError, Tally, TallyKind};
+use tidemill_sql_ksql::engine::{SqlError, Tally};
 
 use super::columns::{array, arrow_type, values_as};
 
@@ -172,7 +172,9 @@ impl UserFunctionAdapter {
             value.into_value(returned).ok_or_else(|| format!("its result is not of type {returned}"))
         });
         value.unwrap_or_else(|reason| {
-            self.tally.add(TallyKind::Failed, || format!("{}: {reason}", self.function.name.to_uppercase()));
+            crate::shared::report_failure(&self.tally, || {
+                format!("{}: {reason}", self.function.name.to_uppercase())
+            });
             Value::Null
         })
     }

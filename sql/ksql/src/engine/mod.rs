@@ -61,4 +61,4 @@ pub use pull::{LocalTable, PullRules, check_pull, pull};
 pub use scan::{ScanCounts, TopicScan};
 pub use shared_rows::SharedRows;
 pub use source::{RecordTime, columns as stored_columns, put_behind_value, read as read_source};
-pub use tally::{Tally, TallyKind, TallySummary};
+pub use tally::{CurrentFailures, OperatorInstance, Tally, TallyKind, TallySummary};

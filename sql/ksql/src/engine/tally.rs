@@ -25,6 +25,32 @@ pub struct Tally {
     pulled_bytes: AtomicUsize,
     /// The changes that each node of a view has emitted.
     emitted: Mutex<BTreeMap<usize, Arc<AtomicU64>>>,
+    /// The failures in the current rows of a view. They replace the total of [`TallyKind::Failed`] in its warnings.
+    current_failures: Mutex<Option<BTreeMap<OperatorInstance, CurrentFailures>>>,
+}
+
+/// An operator of a view in one task.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct OperatorInstance {
+    pub node: usize,
+    pub partition: i32,
+}
+
+/// The failed expressions of the rows that an operator has received and not retracted.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct CurrentFailures {
+    /// The number of failures with each of a few messages, the oldest first.
+    pub listed: Vec<(String, i64)>,
+    /// The number of failures with other messages.
+    pub unlisted: i64,
+    /// Whether the operator's state has them, so that they move with its task.
+    pub is_stored: bool,
+}
+
+impl CurrentFailures {
+    pub fn count(&self) -> i64 {
+        self.unlisted + self.listed.iter().map(|(_, count)| count).sum::<i64>()
+    }
 }
 
 /// The counts and warnings of a [`Tally`], as one server sends them to another.
@@ -63,6 +89,20 @@ impl Tally {
         Arc::clone(self.emitted.lock().entry(node).or_default())
     }
 
+    pub fn current_failures(&self, instance: OperatorInstance) -> Option<CurrentFailures> {
+        self.current_failures.lock().as_ref()?.get(&instance).cloned()
+    }
+
+    pub fn set_current_failures(&self, instance: OperatorInstance, failures: CurrentFailures) {
+        let mut all = self.current_failures.lock();
+        let all = all.get_or_insert_default();
+        if failures.count() == 0 {
+            all.remove(&instance);
+        } else {
+            all.insert(instance, failures);
+        }
+    }
+
     /// Adds a warning about the whole query, and returns whether it is new.
     pub fn note(&self, warning: &str) -> bool {
         let mut notes = self.notes.lock();
@@ -77,6 +117,11 @@ impl Tally {
     pub fn inherit_warnings(&self, earlier: &Self) {
         self.counts.lock().clone_from(&earlier.counts.lock());
         *self.notes.lock() = earlier.notes();
+        let mut failures = earlier.current_failures.lock().clone();
+        if let Some(failures) = &mut failures {
+            failures.retain(|_, failures| !failures.is_stored);
+        }
+        *self.current_failures.lock() = failures;
     }
 
     pub fn summary(&self) -> TallySummary {
@@ -140,8 +185,14 @@ impl Tally {
             "failed expressions, returned as null",
             "records removed by the TTL",
         ];
-        let counts = self.counts.lock();
-        let counted = labels.iter().zip(&*counts).filter(|(_, (count, _))| *count > 0);
+        let mut counts = self.counts.lock().clone();
+        if let Some(failures) = &*self.current_failures.lock() {
+            let count = failures.values().map(|failures| failures.count().unsigned_abs()).sum();
+            let first = failures.values().find_map(|failures| failures.listed.first());
+            let first = first.map_or("see the processing log", |(message, _)| message);
+            counts[TallyKind::Failed as usize] = (count, first.to_owned());
+        }
+        let counted = labels.iter().zip(&counts).filter(|(_, (count, _))| *count > 0);
         counted
             .map(|(label, (count, first))| format!("{label}: {count}. First: {first}"))
             .chain(self.notes())

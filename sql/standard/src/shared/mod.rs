@@ -10,8 +10,9 @@
 //!
 //! `tokens` and `tree` build the templates. `planner` types them with `template`, and falls back to DataFusion for arguments that
 //! only DataFusion accepts. `function` calls them from DataFusion, and `row_function` evaluates them. Boolean logic, `CASE`, `IN`
-//! and most comparisons stay with DataFusion, and so follow standard NULL logic.
+//! and most comparisons stay with DataFusion, and so follow standard NULL logic. `failure_scope` collects the failures of templates.
 
+mod failure_scope;
 mod function;
 mod planner;
 mod row_function;
@@ -20,6 +21,8 @@ mod template;
 mod tokens;
 mod tree;
 
+pub(crate) use failure_scope::report_failure;
+pub use failure_scope::with_first_failure;
 pub use function::Template;
 pub(super) use planner::{TemplatePlanner, register};
 pub use row_function::{QueryResources, RowFunction};

@@ -11,10 +11,11 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{ColumnarValue, ExprSchemable, ScalarFunctionArgs};
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{MAX_ROW_BYTES, Value};
-use tidemill_sql_ksql::engine::{Tally, TallyKind};
+use tidemill_sql_ksql::engine::Tally;
 use tidemill_sql_ksql::functions::EvaluationError;
 use tidemill_sql_postgres::CompiledCall;
 
+use super::failure_scope::report_failure;
 use super::function::TemplateFunction;
 use super::template::CompiledTemplate;
 use crate::columns::{array, values_as};
@@ -147,7 +148,7 @@ impl RowFunction {
             Some(warning) if error.is_overflow() => drop(tally.note(warning)),
             _ => {
                 has_overflowed.set(has_overflowed.get() || error.is_overflow());
-                tally.add(TallyKind::Failed, || error.to_string());
+                report_failure(tally, || error.to_string());
             }
         };
         match template.compiled.evaluate_watched(row, &report) {

@@ -31,7 +31,8 @@ use super::changes::Change;
 use super::decimal_sum::DecimalSum;
 use super::evaluator::{ArrowBatcher, ExpressionCompiler};
 use super::exact_sum::ExactSum;
-use super::interface::{Outcome, ReportKind, Reporter};
+use super::failures::{Attempt, Failure};
+use super::interface::{Outcome, StepContext};
 use super::state::{OperatorState, PrefixCursor, StateEntry, check_loaded, corrupt, row_in};
 use crate::encoding;
 use crate::plan::{AggregateCall, AggregateFunction as Function, SortKey};
@@ -63,7 +64,6 @@ pub(super) struct Accumulator {
     recomputed: Option<(Arc<AggregateFunctionExpr>, ArrowBatcher)>,
     /// The number of input columns.
     width: usize,
-    reporter: Reporter,
 }
 
 impl Accumulator {
@@ -92,14 +92,7 @@ impl Accumulator {
         }
         let order = call.keeps_arguments(is_append_only).then_some(order);
         let width = compiler.fields.len();
-        Ok(Self {
-            call: call.clone(),
-            columns,
-            order,
-            recomputed,
-            width,
-            reporter: Arc::clone(compiler.reporter),
-        })
+        Ok(Self { call: call.clone(), columns, order, recomputed, width })
     }
 
     /// Applies changes to the call's `own` state and to its arguments under `prefix`, and returns the result.
@@ -109,7 +102,7 @@ impl Accumulator {
         changes: &[&Change],
         prefix: &[u8],
         state: &mut OperatorState<'_>,
-    ) -> Outcome<Value> {
+    ) -> Outcome<Result<Value, Failure>> {
         let keeps_nulls = matches!(self.call.function, Function::Single | Function::Other(_));
         let applies = |change: &&&Change| {
             self.call.filter.is_none_or(|filter| matches!(change.row[filter], Value::Boolean(true)))
@@ -121,16 +114,28 @@ impl Accumulator {
             rows = self.store(rows, order, prefix, state)?;
         }
         let result = match self.call.function {
-            Function::Sum if self.adds_numerics() => self.add_numerics(own, &rows),
-            Function::Count | Function::Sum | Function::Avg => self.add_up(own, &rows),
+            Function::Sum if self.adds_numerics() => self.add_numerics(own, &rows).map_err(Failure::error),
+            Function::Count | Function::Sum | Function::Avg => {
+                self.add_up(own, &rows).map_err(Failure::error)
+            }
             Function::Min | Function::Max => Ok(self.extreme(own, &rows, prefix, state)?),
-            Function::Single => self.single(prefix, state)?,
+            Function::Single => self.single(prefix, state)?.map_err(Failure::error),
             Function::Other(_) => self.recompute(prefix, state)?,
         };
-        let report = |reason: &String| {
-            (self.reporter)(ReportKind::Failed, format!("{}: {reason}", self.call.result.name))
-        };
-        Ok(result.inspect_err(report).unwrap_or(Value::Null))
+        Ok(result.map_err(|failure| Failure {
+            message: format!("{}: {}", self.call.result.name, failure.message),
+            ..failure
+        }))
+    }
+
+    /// Returns the prefix of the stored arguments of the call at `index`, in the group with this key.
+    fn argument_prefix(&self, key: &[u8], index: usize) -> Vec<u8> {
+        let mut prefix = Vec::new();
+        if self.order.is_some() {
+            key.clone_into(&mut prefix);
+            encoding::write_integer(index.try_into().expect("a count fits"), &mut prefix);
+        }
+        prefix
     }
 
     /// Adds the state of another group to `own`. The call must not store its arguments.
@@ -323,7 +328,7 @@ impl Accumulator {
         })
     }
 
-    fn recompute(&self, prefix: &[u8], state: &mut OperatorState<'_>) -> Outcome<Result<Value, String>> {
+    fn recompute(&self, prefix: &[u8], state: &mut OperatorState<'_>) -> Outcome<Result<Value, Failure>> {
         let (function, batcher) = self.recomputed.as_ref().expect("the function was compiled");
         let mut rows = Vec::new();
         let mut bytes = 0_usize;
@@ -351,7 +356,8 @@ impl Accumulator {
             }
             Ok(values_as(&accumulator.evaluate()?.to_array()?, &self.call.result.kind)?.remove(0))
         };
-        Ok(compute().map_err(|error| error.message().into_owned()))
+        let attempt = Attempt::of(compute);
+        Ok(attempt.failure.map_or(Ok(attempt.value.unwrap_or(Value::Null)), Err))
     }
 }
 
@@ -361,16 +367,30 @@ pub(super) fn update_all(
     values: &mut [Value],
     changes: &[&Change],
     key: &[u8],
-    state: &mut OperatorState<'_>,
+    step: &mut StepContext<'_>,
 ) -> Outcome {
     let (results, states) = values.split_at_mut(calls.len());
-    let mut prefix = Vec::new();
     for (index, (call, (result, own))) in calls.iter().zip(results.iter_mut().zip(states)).enumerate() {
-        if call.order.is_some() {
-            key.clone_into(&mut prefix);
-            encoding::write_integer(index.try_into().expect("a count fits"), &mut prefix);
+        let updated = call.update(own, changes, &call.argument_prefix(key, index), &mut step.state)?;
+        *result = updated.map_err(|failure| step.failures.push(failure)).unwrap_or(Value::Null);
+    }
+    Ok(())
+}
+
+/// Retracts the failures of a stored group that is about to change. A failed call is NULL, and fails again if it is repeated.
+pub(super) fn retract_failures(
+    calls: &[Accumulator],
+    values: &[Value],
+    key: &[u8],
+    step: &mut StepContext<'_>,
+) -> Outcome {
+    for (index, call) in calls.iter().enumerate().filter(|(index, _)| values[*index].is_null()) {
+        let mut own = values[calls.len() + index].clone();
+        if let Err(failure) =
+            call.update(&mut own, &[], &call.argument_prefix(key, index), &mut step.state)?
+        {
+            step.failures.push(failure.with_weight(-1));
         }
-        *result = call.update(own, changes, &prefix, state)?;
     }
     Ok(())
 }

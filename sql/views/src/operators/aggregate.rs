@@ -22,7 +22,7 @@
 
 use tidemill_sql_core::value::{Value, nulls};
 
-use super::accumulator::{Accumulator, update_all};
+use super::accumulator::{Accumulator, retract_failures, update_all};
 use super::changes::{Change, grouped};
 use super::held_output::{GroupRows, HeldOutput};
 use super::interface::{Operator, Outcome, StepContext, needed_until};
@@ -43,6 +43,9 @@ impl Aggregate {
     /// Applies the changes of one group, and replaces its result.
     fn update(&mut self, key: &[u8], changes: &[&Change], step: &mut StepContext<'_>) -> Outcome {
         let stored = step.state.take(key)?;
+        if let Some(entry) = &stored {
+            retract_failures(&self.calls, &entry.values, key, step)?;
+        }
         let count = stored.as_ref().map_or(0, |entry| entry.count)
             + changes.iter().map(|change| change.weight).sum::<i64>();
         let first = changes.first().map_or(&[][..], |change| &change.row);
@@ -52,7 +55,7 @@ impl Aggregate {
         let emitted =
             stored.iter().filter(|_| !self.held.contains(key)).map(|entry| row(&entry.values)).collect();
         let mut values = stored.map_or_else(|| nulls(2 * self.calls.len()), |entry| entry.values);
-        update_all(&self.calls, &mut values, changes, key, &mut step.state)?;
+        update_all(&self.calls, &mut values, changes, key, step)?;
         // Without GROUP BY there is always one row.
         let exists = count > 0 || self.keys.is_empty();
         let mut current = GroupRows::new();

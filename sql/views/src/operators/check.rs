@@ -25,6 +25,6 @@ pub(crate) fn check(plan: &ViewPlan, id: NodeId, functions: &Functions) -> Resul
     // A branch that fails does no harm if no row takes it.
     let unconditional = operator.expressions().into_iter().filter(|scalar| !scalar.calls(&Function::Case));
     let unconditional: Vec<Scalar> = unconditional.cloned().collect();
-    let compiler = ExpressionCompiler { functions, fields: &plan.input_fields(id), reporter: &reporter };
+    let compiler = ExpressionCompiler { functions, fields: &plan.input_fields(id) };
     compiler.evaluator(&unconditional)?.check_evaluation()
 }

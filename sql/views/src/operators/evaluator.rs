@@ -13,7 +13,7 @@ use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Row, Value};
 use tidemill_sql_standard::{array, sql_type, values_as};
 
-use super::interface::{ReportKind, Reporter};
+use super::failures::{Attempt, Failure};
 use super::row_expression::{RowCompiler, RowExpression, has_template};
 use crate::functions::schema;
 use crate::plan::Field;
@@ -25,7 +25,6 @@ pub(super) struct ExpressionCompiler<'a> {
     pub(super) functions: &'a Functions,
     /// The columns of all inputs.
     pub(super) fields: &'a [Field],
-    pub(super) reporter: &'a Reporter,
 }
 
 /// Converts some columns of rows to Arrow.
@@ -36,12 +35,14 @@ pub(super) struct ArrowBatcher {
     pub(super) columns: Vec<(usize, SqlType)>,
 }
 
+/// Receives a failure with the position of its row.
+pub(super) type FailureSink<'a> = &'a mut dyn FnMut(usize, Failure);
+
 /// Computes a list of expressions.
 #[derive(Clone)]
 pub(super) struct Evaluator {
     batcher: ArrowBatcher,
     outputs: Vec<OutputColumn>,
-    reporter: Reporter,
 }
 
 #[derive(Clone)]
@@ -86,11 +87,7 @@ impl ExpressionCompiler<'_> {
         let batcher = self.batcher(batched_columns)?;
         let outputs = scalars.iter().zip(&expressions);
         let outputs = outputs.map(|(scalar, expression)| self.output(scalar, expression, &batcher));
-        Ok(Evaluator {
-            outputs: outputs.collect::<Result<_>>()?,
-            batcher,
-            reporter: Arc::clone(self.reporter),
-        })
+        Ok(Evaluator { outputs: outputs.collect::<Result<_>>()?, batcher })
     }
 
     fn output(&self, scalar: &Scalar, expression: &Expr, batcher: &ArrowBatcher) -> Result<OutputColumn> {
@@ -155,12 +152,12 @@ impl Evaluator {
     }
 
     /// Returns the results for each row. An expression that fails is null in that row, as in a retraction of the row.
-    pub(super) fn rows(&self, rows: &[&[Value]]) -> Vec<Row> {
+    pub(super) fn rows(&self, rows: &[&[Value]], failed: FailureSink<'_>) -> Vec<Row> {
         let batch = self.batcher.batch(rows);
         let mut columns: Vec<_> = self
             .outputs
             .iter()
-            .map(|output| self.computed(output, rows, batch.as_ref().ok()).into_iter())
+            .map(|output| self.computed(output, rows, batch.as_ref().ok(), failed).into_iter())
             .collect();
         let row = |row: &&[Value]| -> Row {
             let value = |(output, column): (&OutputColumn, &mut std::vec::IntoIter<Value>)| match output {
@@ -173,19 +170,25 @@ impl Evaluator {
     }
 
     /// Returns for each row whether the first expression is true.
-    pub(super) fn holds(&self, rows: &[&[Value]]) -> Vec<bool> {
+    pub(super) fn holds(&self, rows: &[&[Value]], failed: FailureSink<'_>) -> Vec<bool> {
         let is_true = |value: &Value| matches!(value, Value::Boolean(true));
         match &self.outputs[0] {
             OutputColumn::Column(position) => rows.iter().map(|row| is_true(&row[*position])).collect(),
             computed => self
-                .computed(computed, rows, self.batcher.batch(rows).as_ref().ok())
+                .computed(computed, rows, self.batcher.batch(rows).as_ref().ok(), failed)
                 .iter()
                 .map(is_true)
                 .collect(),
         }
     }
 
-    fn computed(&self, output: &OutputColumn, rows: &[&[Value]], batch: Option<&RecordBatch>) -> Vec<Value> {
+    fn computed(
+        &self,
+        output: &OutputColumn,
+        rows: &[&[Value]],
+        batch: Option<&RecordBatch>,
+        failed: FailureSink<'_>,
+    ) -> Vec<Value> {
         let OutputColumn::Computed(computation, kind) = output else { return Vec::new() };
         let evaluate = |rows: &[&[Value]], batch: Option<&RecordBatch>| -> Result<Vec<Value>> {
             match computation {
@@ -196,12 +199,17 @@ impl Evaluator {
                 }
             }
         };
-        let evaluate_row = |row: &&[Value]| {
-            let values = evaluate(&[row], None);
-            let values =
-                values.inspect_err(|error| (self.reporter)(ReportKind::Failed, error.message().into_owned()));
-            values.ok().and_then(|mut values| values.pop()).unwrap_or(Value::Null)
+        if let Attempt { value: Some(values), failure: None } = Attempt::of(|| evaluate(rows, batch)) {
+            return values;
+        }
+        // Only an evaluation of one row tells which row a failure belongs to.
+        let evaluate_row = |(position, row): (usize, &&[Value])| {
+            let attempt = Attempt::of(|| evaluate(&[row], None));
+            if let Some(failure) = attempt.failure {
+                failed(position, failure);
+            }
+            attempt.value.and_then(|mut values| values.pop()).unwrap_or(Value::Null)
         };
-        evaluate(rows, batch).unwrap_or_else(|_| rows.iter().map(evaluate_row).collect())
+        rows.iter().enumerate().map(evaluate_row).collect()
     }
 }

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use tidemill_sql_core::value::nulls;
 
-use super::accumulator::{Accumulator, update_all};
+use super::accumulator::{Accumulator, retract_failures, update_all};
 use super::changes::{Change, grouped};
 use super::interface::{Operator, Outcome, StepContext, needed_until};
 use super::state::{StateEntry, corrupt};
@@ -60,8 +60,11 @@ impl Operator for FinalAggregate {
             key.extend(keys);
             let new = || StateEntry { values: nulls(2 * self.calls.len()), ..StateEntry::default() };
             let mut group = step.state.take(&key)?.unwrap_or_else(new);
+            if group.count > 0 {
+                retract_failures(&self.calls, &group.values, &key, step)?;
+            }
             group.count += changes.iter().map(|change| change.weight).sum::<i64>();
-            update_all(&self.calls, &mut group.values, &changes, &key, &mut step.state)?;
+            update_all(&self.calls, &mut group.values, &changes, &key, step)?;
             if group.count > 0 {
                 step.state.put(&key, group)?;
             }

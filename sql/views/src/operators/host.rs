@@ -1,7 +1,7 @@
 //! Runs an operator as a Streams processor: tracks the watermarks of its inputs, wakes it, and deletes its
 //! expired state.
 //!
-//! The watermark of an operator is the lowest of its inputs, unless the operator raises it. Invariants:
+//! The watermark of an operator is the lowest of its inputs, unless the operator changes it. Invariants:
 //!
 //! * The forwarded watermark only increases, and follows the changes of the same call.
 //! * No watermark is forwarded while the operator has a backlog, so it never overtakes a change.
@@ -15,6 +15,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidemill_streams::{Processor, ProcessorContext, PunctuationId, PunctuationType, Record};
 
+use super::failures::FailureCounter;
 use super::interface::{Message, Operator, Outcome, StepContext};
 use super::state::{OperatorState, PrefixCursor, Store};
 
@@ -44,6 +45,8 @@ pub(crate) struct OperatorHost {
     watermarks: Vec<i64>,
     forwarded_watermark: i64,
     sweeper: StateSweeper,
+    /// `None` for an operator without expressions.
+    failures: Option<FailureCounter>,
     /// The output of all tasks, in changes.
     emitted: Arc<AtomicU64>,
 }
@@ -106,8 +109,13 @@ impl OperatorHost {
             watermarks: vec![i64::MIN; inputs],
             forwarded_watermark: i64::MIN,
             sweeper,
+            failures: None,
             emitted,
         }
+    }
+
+    pub(crate) fn with_failures(self, failures: Option<FailureCounter>) -> Self {
+        Self { failures, ..self }
     }
 
     fn call(
@@ -128,6 +136,8 @@ impl OperatorHost {
         let mut step = StepContext {
             state,
             output: Vec::new(),
+            failures: Vec::new(),
+            input_watermarks: &self.watermarks,
             partition,
             now_ms,
             is_caught_up,
@@ -143,7 +153,10 @@ impl OperatorHost {
             self.sweeper
                 .sweep(&mut step.state, if advances { step.watermark } else { self.forwarded_watermark })?;
         }
-        let StepContext { output, watermark, wake_after, .. } = step;
+        let StepContext { output, failures, watermark, wake_after, .. } = step;
+        if let Some(counter) = self.failures.as_mut().filter(|_| !failures.is_empty()) {
+            counter.record(failures, context)?;
+        }
         self.emitted.fetch_add(output.len() as u64, Ordering::Relaxed);
         let mut output = output.into_iter();
         while output.len() > 0 {
@@ -170,8 +183,11 @@ impl OperatorHost {
 
 impl Processor<(), PortMessage, (), Message> for OperatorHost {
     fn init(&mut self, context: &mut Context<'_, '_>) -> Outcome {
+        if let Some(counter) = &mut self.failures {
+            counter.load(context)?;
+        }
         // An operator may have work without input.
-        if self.operator.is_stateful() {
+        if self.operator.needs_wake_up() {
             self.wake_after(Duration::ZERO, context);
         }
         Ok(())

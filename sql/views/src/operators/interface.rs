@@ -7,6 +7,7 @@ use tidemill_sql_core::value::{Row, Value};
 use tidemill_streams::ProcessError;
 
 use super::changes::Change;
+use super::failures::Failure;
 use super::state::OperatorState;
 use crate::plan::Deadline;
 
@@ -41,11 +42,15 @@ pub(crate) struct StepContext<'a> {
     pub(super) state: OperatorState<'a>,
     /// The changes that this call emits, in order.
     pub(super) output: Vec<Change>,
+    /// The expressions that have failed in this call.
+    pub(super) failures: Vec<Failure>,
     pub(super) partition: i32,
     pub(super) now_ms: i64,
     /// Whether the task has processed all records of its topics. Known only in [`Operator::wake`].
     pub(super) is_caught_up: bool,
-    /// The lowest watermark of the inputs. An operator may raise it.
+    /// The watermark of each input.
+    pub(super) input_watermarks: &'a [i64],
+    /// The lowest watermark of the inputs. An operator may change it.
     pub(super) watermark: i64,
     /// Set to have [`Operator::wake`] called once, after this time.
     pub(super) wake_after: Option<Duration>,
@@ -87,6 +92,11 @@ pub(crate) trait Operator: Send {
 
     fn is_stateful(&self) -> bool {
         true
+    }
+
+    /// Returns whether [`Self::wake`] is called when the task starts.
+    fn needs_wake_up(&self) -> bool {
+        self.is_stateful()
     }
 
     /// Returns whether entries of the state have deadlines.

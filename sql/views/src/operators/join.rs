@@ -60,6 +60,7 @@
 //! backlog     3 | sequence number   weight         is right side, row, resume key or NULL, degree so far
 //! ```
 
+use std::cell::LazyCell;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -368,7 +369,16 @@ impl SymmetricHashJoin {
             .collect();
         let are_matches = match &self.condition {
             Some(condition) if !pairs.is_empty() => {
-                condition.holds(&pairs.iter().map(|pair| &**pair).collect::<Vec<_>>())
+                let weight = |(probe_index, stored_index): (usize, usize)| {
+                    probes[probe_index].change.weight.saturating_mul(stored[stored_index].entry.count)
+                };
+                let weights = LazyCell::new(|| candidates().map(weight).collect::<Vec<i64>>());
+                condition.holds(
+                    &pairs.iter().map(|pair| &**pair).collect::<Vec<_>>(),
+                    &mut |position, failure| {
+                        step.failures.push(failure.with_weight(weights[position]));
+                    },
+                )
             }
             _ => vec![true; pairs.len()],
         };

@@ -3,7 +3,7 @@
 //! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` (with `row_expression`) computes
 //! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `watermark`, `time` (with `time_queue`), `join`, `aggregate`,
 //! `final_aggregate` and `sessions` (with `accumulator`, `decimal_sum` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`).
-//! `held_output` delays the output of groups. This file registers them, and `check` validates those of a new plan.
+//! `held_output` delays the output of groups, and `failures` counts failed expressions. This file registers them, and `check` validates those of a new plan.
 
 mod accumulator;
 mod aggregate;
@@ -12,6 +12,7 @@ mod check;
 mod decimal_sum;
 mod evaluator;
 mod exact_sum;
+mod failures;
 mod final_aggregate;
 mod held_output;
 mod host;
@@ -38,6 +39,7 @@ use datafusion::common::{Result, internal_err};
 pub(crate) use changes::Change;
 pub(crate) use changes::{grouped, sums};
 pub(crate) use check::check;
+pub(crate) use failures::FailureCounter;
 pub(crate) use host::OperatorHost;
 pub(crate) use host::PortMessage;
 pub(crate) use interface::Message;
@@ -68,7 +70,7 @@ pub(crate) fn compile(
     let node = &plan.nodes[id];
     let inputs: Vec<_> = node.inputs.iter().map(|input| &plan.nodes[*input]).collect();
     let fields = plan.input_fields(id);
-    let compiler = ExpressionCompiler { functions, fields: &fields, reporter };
+    let compiler = ExpressionCompiler { functions, fields: &fields };
     let is_append_only = inputs.iter().all(|input| input.is_append_only);
     let accumulators = |calls: &[AggregateCall]| -> Result<Vec<_>> {
         calls.iter().map(|call| accumulator::Accumulator::new(call, is_append_only, &compiler)).collect()

@@ -40,7 +40,8 @@ use tidemill_sql_standard::values_as;
 
 use super::changes::{Change, consolidate, grouped};
 use super::evaluator::{ArrowBatcher, ExpressionCompiler};
-use super::interface::{Operator, Outcome, ReportKind, Reporter, StepContext, time_ms};
+use super::failures::Attempt;
+use super::interface::{Operator, Outcome, StepContext, time_ms};
 use super::sorted::{ROWS, SortedRow};
 use super::state::{OperatorState, PrefixCursor, check_loaded};
 use crate::encoding::invert;
@@ -58,7 +59,6 @@ pub(super) struct Over {
     reach: Reach,
     calls: Vec<(Arc<dyn WindowExpr>, SqlType)>,
     batcher: ArrowBatcher,
-    reporter: Reporter,
 }
 
 fn logical(call: &WindowCall, ordering: &Ordering, compiler: &ExpressionCompiler<'_>) -> Result<Expr> {
@@ -127,13 +127,7 @@ impl Over {
             ))
         };
         let calls = calls.iter().map(compile).collect::<Result<_>>()?;
-        Ok(Self {
-            ordering: ordering.clone(),
-            reach,
-            calls,
-            batcher,
-            reporter: Arc::clone(compiler.reporter),
-        })
+        Ok(Self { ordering: ordering.clone(), reach, calls, batcher })
     }
 
     /// Returns a test of whether the next row away from `edge` is needed.
@@ -194,18 +188,22 @@ impl Over {
     }
 
     /// Appends the rows of a slice with their results.
-    fn evaluate(&self, slice: &PartitionSlice, weight: i64, output: &mut Vec<Change>) {
+    fn evaluate(
+        &self,
+        slice: &PartitionSlice,
+        weight: i64,
+        output: &mut Vec<Change>,
+        step: &mut StepContext<'_>,
+    ) {
         let copies = slice.values().flat_map(|sorted| (0..sorted.count).map(|_| &*sorted.row));
         let rows: Vec<&[Value]> = copies.collect();
         if rows.is_empty() {
             return;
         }
         let results = |(call, kind): &(Arc<dyn WindowExpr>, SqlType)| {
-            let values =
-                self.batcher.batch(&rows).and_then(|batch| Ok(values_as(&call.evaluate(&batch)?, kind)?));
-            let values =
-                values.inspect_err(|error| (self.reporter)(ReportKind::Failed, error.message().into_owned()));
-            values.unwrap_or_else(|_| nulls(rows.len()))
+            let attempt = Attempt::of(|| Ok(values_as(&call.evaluate(&self.batcher.batch(&rows)?)?, kind)?));
+            step.failures.extend(attempt.failure.map(|failure| failure.with_weight(weight)));
+            attempt.value.unwrap_or_else(|| nulls(rows.len()))
         };
         let results: Vec<Vec<Value>> = self.calls.iter().map(results).collect();
         for (index, row) in rows.iter().enumerate() {
@@ -221,7 +219,7 @@ impl Over {
         let (Some(first), Some(last)) = (changes.first(), changes.last()) else { return Ok(()) };
         let mut slice = self.load(prefix, first, last, &mut step.state)?;
         let mut difference = Vec::new();
-        self.evaluate(&slice, -1, &mut difference);
+        self.evaluate(&slice, -1, &mut difference, step);
         for change in changes {
             let before =
                 step.state.add(&[prefix, &change.position].concat(), change.to_entry(&self.ordering))?;
@@ -233,7 +231,7 @@ impl Over {
                 SortedRow::new(&self.ordering, &change.row, before + change.count),
             );
         }
-        self.evaluate(&slice, 1, &mut difference);
+        self.evaluate(&slice, 1, &mut difference, step);
         step.output.extend(consolidate(&difference));
         Ok(())
     }

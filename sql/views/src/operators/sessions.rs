@@ -19,7 +19,7 @@
 
 use tidemill_sql_core::value::{Row, Value, nulls};
 
-use super::accumulator::{Accumulator, update_all};
+use super::accumulator::{Accumulator, retract_failures, update_all};
 use super::changes::{Change, grouped};
 use super::held_output::{GroupRows, HeldOutput};
 use super::interface::{Operator, Outcome, StepContext, needed_until, time_ms};
@@ -93,12 +93,13 @@ impl Sessions {
             let emitted = self.output(&old, member);
             self.held.replace(&key, || [emitted].into(), GroupRows::new(), step);
             step.state.delete(&key)?;
+            retract_failures(&self.calls, &old.values, &[], step)?;
             new.first_ms = new.first_ms.min(old.first_ms);
             new.last_ms = new.last_ms.max(old.last_ms);
             let states = new.values[count..].iter_mut().zip(&old.values[count..]);
             self.calls.iter().zip(states).for_each(|(call, (own, other))| call.merge(own, other));
         }
-        update_all(&self.calls, &mut new.values, run, &[], &mut step.state)?;
+        update_all(&self.calls, &mut new.values, run, &[], step)?;
         let key = key(prefix, new.first_ms);
         let row = self.output(&new, member);
         let needed_until = needed_until(self.plan.deadline, &row);

@@ -8,6 +8,7 @@ use tidemill_sql_core::value::{Row, Value};
 
 use super::changes::Change;
 use super::evaluator::{Evaluator, ExpressionCompiler};
+use super::failures::Failure;
 use super::interface::{Operator, Outcome, StepContext};
 use super::state::StateEntry;
 use crate::scalar::Scalar;
@@ -16,12 +17,18 @@ fn rows(changes: &[Change]) -> Vec<&[Value]> {
     changes.iter().map(|change| &*change.row).collect()
 }
 
+/// Returns the receiver that gives each failure the weight of its change.
+fn weighted<'a>(changes: &'a [Change], failures: &'a mut Vec<Failure>) -> impl FnMut(usize, Failure) + 'a {
+    |position, failure| failures.push(failure.with_weight(changes[position].weight))
+}
+
 #[derive(Clone)]
 pub(super) struct Filter(pub(super) Evaluator);
 
 impl Operator for Filter {
     fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
-        let kept = changes.iter().zip(self.0.holds(&rows(changes))).filter(|(_, holds)| *holds);
+        let results = self.0.holds(&rows(changes), &mut weighted(changes, &mut step.failures));
+        let kept = changes.iter().zip(results).filter(|(_, holds)| *holds);
         step.output.extend(kept.map(|(change, _)| change.clone()));
         Ok(())
     }
@@ -36,11 +43,8 @@ pub(super) struct Project(pub(super) Evaluator);
 
 impl Operator for Project {
     fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
-        self.0
-            .rows(&rows(changes))
-            .into_iter()
-            .zip(changes)
-            .for_each(|(row, change)| step.emit(row, change.weight));
+        let results = self.0.rows(&rows(changes), &mut weighted(changes, &mut step.failures));
+        results.into_iter().zip(changes).for_each(|(row, change)| step.emit(row, change.weight));
         Ok(())
     }
 
@@ -98,12 +102,18 @@ impl Operator for Unnest {
 
 /// Emits constant rows once, in partition 0. Its only state is a marker that it has emitted them.
 #[derive(Clone)]
-pub(super) struct Values(Vec<Row>);
+pub(super) struct Values {
+    rows: Vec<Row>,
+    failures: Vec<Failure>,
+}
 
 impl Values {
     pub(super) fn new(rows: &[Vec<Scalar>], compiler: &ExpressionCompiler<'_>) -> Result<Self> {
-        let row = |values: &Vec<Scalar>| Ok(compiler.evaluator(values)?.rows(&[&[]]).remove(0));
-        rows.iter().map(row).collect::<Result<_>>().map(Self)
+        let mut failures = Vec::new();
+        let mut failed = |_, failure| failures.push(failure);
+        let row = |values: &Vec<Scalar>| Ok(compiler.evaluator(values)?.rows(&[&[]], &mut failed).remove(0));
+        let rows = rows.iter().map(row).collect::<Result<_>>()?;
+        Ok(Self { rows, failures })
     }
 }
 
@@ -111,7 +121,8 @@ impl Operator for Values {
     fn start(&mut self, step: &mut StepContext<'_>) -> Outcome {
         const EMITTED: &[u8] = &[1];
         if step.partition == 0 && step.state.get(EMITTED)?.is_none() {
-            self.0.iter().for_each(|row| step.emit(row.clone(), 1));
+            self.rows.iter().for_each(|row| step.emit(row.clone(), 1));
+            step.failures.append(&mut self.failures);
             step.state.put(EMITTED, StateEntry::default())?;
         }
         Ok(())

@@ -7,6 +7,7 @@
 mod appends;
 mod batch;
 mod exchange;
+mod failure_stores;
 mod result;
 mod scan;
 
@@ -23,8 +24,11 @@ use tidemill_streams::serde::bytes;
 use tidemill_streams::{KStream, StoreBuilder};
 
 use self::batch::ChangeBatch;
-use crate::operators::{self, Message, OperatorHost, PortMessage, ReportKind, Reporter, StateEntrySerde};
-use crate::plan::Operator;
+use self::failure_stores::{can_fail, failure_stores};
+use crate::operators::{
+    self, FailureCounter, Message, OperatorHost, PortMessage, ReportKind, Reporter, StateEntrySerde,
+};
+use crate::plan::{NodeId, Operator};
 use crate::{Functions, View};
 
 type Messages = KStream<(), Message>;
@@ -38,6 +42,11 @@ fn reporter(problems: &Problems) -> Reporter {
         ReportKind::Expired => problems.add_dropped(TallyKind::Expired, &message),
         ReportKind::Future => drop(problems.tally().note(&message)),
     })
+}
+
+/// Returns the name of a node's store, and of its repartition topic.
+fn store_name(id: NodeId) -> Arc<str> {
+    format!("node-{id}").into()
 }
 
 fn rejected(error: DataFusionError) -> LoweringError {
@@ -55,9 +64,10 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
     view.warn_of_shared_topics(lowering.problems.tally());
     let add_store =
         |name: &str| builder.add_state_store(StoreBuilder::key_value(name, bytes(), StateEntrySerde));
+    let failure_stores = failure_stores(plan);
     let mut outputs: Vec<Messages> = Vec::with_capacity(plan.nodes.len());
     for (id, node) in plan.nodes.iter().enumerate() {
-        let name: Arc<str> = format!("node-{id}").into();
+        let name = store_name(id);
         let emitted = lowering.problems.tally().emitted_by(id);
         outputs.push(match &node.operator {
             Operator::Scan(read) => scan::lower(lowering, read, view, ChangeBatch::new(emitted))?,
@@ -83,13 +93,24 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
                 let input = tagged
                     .reduce(|merged, next| merged.merge(&next))
                     .ok_or(LoweringError::InvalidPlan("an operator needs an input"))?;
-                let stores = if create().is_stateful() { vec![&*name] } else { Vec::new() };
-                stores.iter().for_each(|name| add_store(name));
+                let mut stores = Vec::new();
+                if create().is_stateful() {
+                    add_store(&name);
+                    stores.push(&*name);
+                }
+                let mut failures = None;
+                if can_fail(&node.operator) {
+                    let store = &failure_stores[id];
+                    stores.extend(store.as_deref().filter(|store| **store != *name));
+                    let tally = lowering.problems.shared_tally();
+                    failures = Some(FailureCounter::new(id, store.clone(), tally, Arc::clone(&reporter)));
+                }
                 let store = Arc::clone(&name);
-                input.process(
-                    move || OperatorHost::new(create(), Arc::clone(&store), count, Arc::clone(&emitted)),
-                    &stores,
-                )
+                let host = move || {
+                    OperatorHost::new(create(), Arc::clone(&store), count, Arc::clone(&emitted))
+                        .with_failures(failures.clone())
+                };
+                input.process(host, &stores)
             }
         });
     }
