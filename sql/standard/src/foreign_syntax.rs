@@ -12,8 +12,7 @@ const JSON_OBJECT: &str =
     "use STRUCT(name := value, ..), and TO_JSON_STRING for text, or SET 'tidemill.dialect' = 'postgres'";
 
 /// The first tokens of each construct, and its alternative.
-const CONSTRUCTS: [(&str, &str); 11] = [
-    ("FOR SYSTEM_TIME", "a plain join uses the current rows of a table"),
+const CONSTRUCTS: [(&str, &str); 10] = [
     ("CUMULATE (", "use TUMBLE with a running total, as in SUM(..) OVER (ORDER BY WINDOW_START)"),
     ("MATCH_RECOGNIZE (", "use LAG and LEAD, or a self-join"),
     ("EMIT ON WINDOW CLOSE", "create the view WITH (WATERMARK_DELAY='10 SECONDS', EMIT='FINAL')"),
@@ -40,10 +39,13 @@ pub(super) fn at(span: Span, message: &str) -> String {
     format!("line {}:{}: {message}", span.start.line, span.start.column)
 }
 
-fn starts_with(tokens: &[TokenWithSpan], construct: &str) -> bool {
+/// Returns whether the first tokens are those of `construct`, which are separated by spaces.
+pub(super) fn starts_with(tokens: &[TokenWithSpan], construct: &str) -> bool {
     construct.split(' ').enumerate().all(|(index, part)| match tokens.get(index).map(|next| &next.token) {
         Some(Token::Word(word)) => word.quote_style.is_none() && word.value.eq_ignore_ascii_case(part),
         Some(Token::LParen) => part == "(",
+        Some(Token::RParen) => part == ")",
+        Some(Token::Period) => part == ".",
         _ => false,
     })
 }

@@ -13,7 +13,7 @@
 //! * Parsing: `statement` parses standard SQL with ksqlDB's identifier rules, and `size_check` limits its depth.
 //!   `ksql_syntax`, `postgres_syntax`, `pitfalls` and `sort_columns` rewrite it, `foreign_syntax`
 //!   rejects other systems' constructs, `merged_columns` some joins with `USING`, `join_aliases` corrects others, and `provenance` keeps
-//!   pseudocolumns out of `*`. `syntax_pass` walks the tree for them.
+//!   pseudocolumns out of `*`. `syntax_pass` walks the tree for them. `temporal_syntax` marks the tables of temporal joins.
 //! * Sources: `source_table` is the `TableProvider`, `pushdown` passes filters to it, and `reader` is the
 //!   interface that the server implements. `columns` converts rows to and from Arrow.
 //! * Functions: `shared` and `ksql_aggregates` evaluate ksqlDB's functions. `bounded` limits the memory of DataFusion's
@@ -64,6 +64,7 @@ mod source_table;
 mod statement;
 mod syntax_pass;
 mod table_state;
+mod temporal_syntax;
 mod time_windows;
 mod topic_scan;
 mod user_functions;
@@ -84,6 +85,7 @@ pub use shared::{QueryResources, RowFunction, Template, with_first_failure};
 pub use source_table::{schema as source_schema, source_columns};
 pub use statement::{ParseError, QuerySettings, StandardQuery};
 pub use table_state::values as row_values;
+pub use temporal_syntax::CURRENT_ROWS;
 pub use time_windows::{SESSION_END, SESSION_START, WINDOW_START, WINDOW_STARTS, interval_ms};
 pub use user_functions::UserFunction;
 pub use user_functions::UserFunctions;

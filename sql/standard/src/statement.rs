@@ -101,6 +101,8 @@ impl StandardQuery {
         if tokens.len() > MAX_TOKENS {
             return Err(ParseError::Invalid(format!("the query has more than {MAX_TOKENS} tokens")));
         }
+        let tokens =
+            super::temporal_syntax::with_temporal_tables(&tokens, dialect).map_err(ParseError::Invalid)?;
         super::foreign_syntax::check(&tokens, dialect).map_err(ParseError::Invalid)?;
         let tokens = super::window_syntax::with_windows(&tokens).map_err(ParseError::Invalid)?;
         let mut templates = TemplateTable::default();

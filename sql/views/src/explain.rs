@@ -107,7 +107,9 @@ impl ViewPlan {
                     names(&input, keys.iter().copied())
                 )
             }
-            Operator::Join(join) => {
+            Operator::ReadProgress => "Read progress".to_owned(),
+            Operator::Join(join) | Operator::TemporalJoin(join) => {
+                let temporal = if matches!(node.operator, Operator::Join(_)) { "" } else { " temporal" };
                 let key_names = |side: Side| {
                     names(
                         &self.nodes[node.inputs[side.index()]].fields,
@@ -119,7 +121,7 @@ impl ViewPlan {
                     .as_ref()
                     .map_or_else(String::new, |condition| format!(" and {}", text(condition, &input)));
                 format!(
-                    "{:?} join on {} = {}{condition}",
+                    "{:?}{temporal} join on {} = {}{condition}",
                     join.kind,
                     key_names(Side::Left),
                     key_names(Side::Right)
@@ -157,6 +159,9 @@ impl ViewPlan {
                 ));
             }
             Operator::Latest { .. } => return Some("one row per key of the table".to_owned()),
+            Operator::TemporalJoin(_) => {
+                return Some("the rows of the table, and the stream rows that wait for it".to_owned());
+            }
             Operator::FinalAggregate { .. } => return Some("the groups ahead of the watermark".to_owned()),
             Operator::Aggregate { keys, calls, deadline } => {
                 let keeps_values = calls.iter().any(|call| call.keeps_arguments(is_append_only));

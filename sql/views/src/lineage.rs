@@ -25,7 +25,9 @@ impl ViewPlan {
         };
         match (column.checked_sub(self.nodes[node.inputs[0]].fields.len()), &node.operator) {
             (None, _) => self.origin_in(node.inputs[0], column),
-            (Some(column), Operator::Join(join)) if join.kind.emits_pairs() => {
+            (Some(column), Operator::Join(join) | Operator::TemporalJoin(join))
+                if join.kind.emits_pairs() =>
+            {
                 self.origin_in(node.inputs[1], column)
             }
             _ => None,

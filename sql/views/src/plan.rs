@@ -35,17 +35,28 @@ impl ViewPlan {
     pub const KSQLDB_VERSION: u32 = 4;
     /// Version 5 adds the `postgres` dialect (`settings`, exact types and `Function::Postgres`), and the function that
     /// compares the intervals of the other dialect.
-    pub const VERSION: u32 = 5;
+    pub const POSTGRES_VERSION: u32 = 5;
+    /// Version 6 adds temporal joins and `plain_views`.
+    pub const VERSION: u32 = 6;
 
     /// Returns the version of a new plan: the lowest that has its features, so that older servers can run most plans.
-    pub(crate) fn required_version(settings: &QuerySettings, nodes: &[Node]) -> u32 {
+    pub(crate) fn required_version(&self) -> u32 {
         let interval_length = Function::Named(INTERVAL_LENGTH.to_owned());
-        let mut expressions = nodes.iter().flat_map(|node| node.operator.expressions());
-        if settings.dialect.is_ksqldb() && !expressions.any(|scalar| scalar.calls(&interval_length)) {
+        let mut expressions = self.nodes.iter().flat_map(|node| node.operator.expressions());
+        if self.has_temporal_join() {
+            Self::VERSION
+        } else if self.settings.dialect.is_ksqldb()
+            && !expressions.any(|scalar| scalar.calls(&interval_length))
+        {
             Self::KSQLDB_VERSION
         } else {
-            Self::VERSION
+            Self::POSTGRES_VERSION
         }
+    }
+
+    /// Returns whether the result depends on when its input was read, so that it cannot be computed again.
+    pub fn has_temporal_join(&self) -> bool {
+        self.nodes.iter().any(|node| matches!(node.operator, Operator::TemporalJoin(_)))
     }
 
     /// Returns whether a `Latest` node stores tombstones. Without an exchange before it, its table has one partition. The
@@ -158,6 +169,10 @@ pub enum Operator {
         deadlines: Vec<Deadline>,
     },
     Join(Join),
+    /// Passes on the upserts of a table scan. Its watermark is a wall-clock time up to which the scan has read its partition.
+    ReadProgress,
+    /// Joins each row of a stream once, with the current rows of a table that has a `ReadProgress`. Inner or left.
+    TemporalJoin(Join),
     /// Emits the rows up to a rank, followed by that rank.
     TopN {
         ordering: Ordering,
@@ -190,7 +205,7 @@ impl Operator {
             Self::Values { rows } => rows.iter().flatten().collect(),
             Self::Filter { condition } => vec![condition],
             Self::Project { values } => values.iter().collect(),
-            Self::Join(join) => join.condition.iter().collect(),
+            Self::Join(join) | Self::TemporalJoin(join) => join.condition.iter().collect(),
             _ => Vec::new(),
         }
     }

@@ -31,6 +31,7 @@ fn combines_rows(operator: &Operator) -> bool {
         Operator::Scan(_)
         | Operator::Watermark { .. }
         | Operator::Expire { .. }
+        | Operator::ReadProgress
         | Operator::Values { .. }
         | Operator::Filter { .. }
         | Operator::Project { .. }
@@ -42,6 +43,7 @@ fn combines_rows(operator: &Operator) -> bool {
         | Operator::Aggregate { .. }
         | Operator::FinalAggregate { .. }
         | Operator::Join(_)
+        | Operator::TemporalJoin(_)
         | Operator::TopN { .. }
         | Operator::SmallTopN { .. }
         | Operator::Sessions(_)

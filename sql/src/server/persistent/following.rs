@@ -9,7 +9,7 @@
 //! a topic has lost records, and has all rows again       its stopped readers, and those that missed deletes, are refreshed
 //! ```
 //!
-//! A view is not refreshed if it reads a stream whose old records are gone.
+//! A view is not refreshed if it reads a stream whose old records are gone, or has a temporal join.
 //!
 //! Every server does this. A refresh names the query that it replaces, so a duplicate has no effect.
 
@@ -32,7 +32,7 @@ use crate::server::context::ServerContext;
 use crate::server::range_reader::{Outcome, RangeReader};
 use crate::server::shapes::{is_denial, newest_records, redeclared};
 use crate::server::statements::step::command_of;
-use crate::server::statements::table_logs::QueryLogs;
+use crate::server::statements::table_logs::{QueryLogs, REJOINED};
 use crate::server::statements::topics::partition_counts;
 use crate::session::{CommandDetails, Session, Stage, StartedQuery, property};
 
@@ -311,6 +311,12 @@ impl<'a> Follower<'a> {
         let mut command = command_of(&parsed, &changed, properties);
         command.details.replaces = Some(session.revision(name));
         if let Some((_, started)) = changed.newest_query(name) {
+            if session.plan_of(name).is_some_and(|plan| plan.has_temporal_join()) {
+                let message = format!(
+                    "It is not refreshed automatically, because {REJOINED}. To accept that, run: {statement}"
+                );
+                return Err(message.into());
+            }
             let logs = QueryLogs::describe(&self.context.inspector, started)?;
             logs.check_complete()?;
             // The new query could record neither the id of that topic nor its partition count.

@@ -172,13 +172,19 @@ pub(crate) fn command_of(parsed: &ParsedStatement, session: &Session, properties
         _ => command,
     };
     let is_exact = |source: &Arc<Source>| source.has_exact_types() || !source.origin.dialect.is_ksqldb();
-    let needs_latest_version = match statement {
+    let plan_version = command.plan.as_ref().map(|plan| plan.version);
+    match statement {
         Statement::CreateSource(CreateSource { name, .. })
         | Statement::AlterSource { name, .. }
-        | Statement::RefreshTable(name) => session.future_catalog().source(name).is_some_and(is_exact),
-        _ => command.plan.as_ref().is_some_and(|plan| plan.version > ViewPlan::KSQLDB_VERSION),
-    };
-    if needs_latest_version { command.with_latest_version() } else { command }
+        | Statement::RefreshTable(name)
+            if session.future_catalog().source(name).is_some_and(is_exact) =>
+        {
+            command.with_exact_types_version()
+        }
+        _ if plan_version == Some(ViewPlan::POSTGRES_VERSION) => command.with_exact_types_version(),
+        _ if plan_version == Some(ViewPlan::VERSION) => command.with_latest_version(),
+        _ => command,
+    }
 }
 
 /// Returns the note about a view or table that `session` has replaced.

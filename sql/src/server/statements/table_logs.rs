@@ -7,11 +7,16 @@ use tidemill_client::retention::{BlockingLogInspector, TopicLog};
 use tidemill_sql_ksql::ast::SourceKind;
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::Tally;
+use tidemill_sql_views::View;
 
 use crate::server::RequestError;
 use crate::server::persistent::query_config::skipped_topics;
 use crate::server::persistent::query_topics::{LOST_BEGINNING, expiry_warning, used_sources};
 use crate::session::{LOST_RECORDS_ACTION, StartedQuery};
+
+/// The effect of replacing a view with a temporal join.
+pub(in crate::server) const REJOINED: &str =
+    "the temporal join pairs all earlier records of the stream with the current rows of the table";
 
 fn lost_rows_message(table: &Source) -> String {
     format!("topic {} lacks rows of {}, because {LOST_BEGINNING}", table.topic.name, table.name)
@@ -71,6 +76,9 @@ impl<'a> QueryLogs<'a> {
         let expiring = |source: &Source| expiry_warning(source, self.logs.get(&*source.topic.name)?);
         warnings.extend(used_sources(self.query).into_iter().filter_map(expiring));
         if self.query.replacement.is_some() {
+            if View::of(&self.query.query.plan).is_some_and(|view| view.plan.has_temporal_join()) {
+                warnings.push(REJOINED.to_owned());
+            }
             warnings.extend(self.partial_streams().into_iter().map(|stream| {
                 format!(
                     "the new result lacks the records of {} that topic {} no longer has",

@@ -18,6 +18,7 @@ use super::query::Rows;
 use super::scope::{Deferred, NamedColumn, Range, Scope};
 use super::typed::{Typed, array_of};
 use crate::source_table::source_columns;
+use crate::temporal_syntax::CURRENT_ROWS;
 
 static CROSS_JOIN: JoinOperator = JoinOperator::CrossJoin(JoinConstraint::None);
 
@@ -140,18 +141,21 @@ impl<'a> Binder<'a> {
             TableFactor::Table { name, alias, version: None, sample: None, with_hints, .. }
                 if with_hints.is_empty() =>
             {
-                if name.0.len() > 2
-                    || (name.0.len() == 2
-                        && name.0[0].as_ident().is_none_or(|schema| schema.value != "PUBLIC"))
-                {
+                let schema =
+                    name.0.first().and_then(ast::ObjectNamePart::as_ident).filter(|_| name.0.len() > 1);
+                let schema = schema.map_or("PUBLIC", |schema| &schema.value);
+                if name.0.len() > 2 || !["PUBLIC", CURRENT_ROWS].contains(&schema) {
                     return error(format!("relation {name} does not exist; the only schema is public"));
+                }
+                if schema == CURRENT_ROWS {
+                    return self.current_rows(&last_name(name), alias.as_ref());
                 }
                 match self.common_table(&last_name(name)).filter(|_| name.0.len() == 1).transpose()? {
                     Some((rows, definition)) => {
                         let columns = renamed(rows.columns, Some(definition))?;
                         self.derived(Rows { columns, ..rows }, &definition.name.value, alias.as_ref())
                     }
-                    None => self.source(&last_name(name), alias.as_ref()),
+                    None => self.source(&TableReference::bare(last_name(name)), alias.as_ref()),
                 }
             }
             TableFactor::Derived { lateral, subquery, alias, sample: None } => {
@@ -177,7 +181,24 @@ impl<'a> Binder<'a> {
         Ok(Relation { plan: rows.plan, scope: Scope::of(range(name, columns, alias)?), order: rows.order })
     }
 
-    fn source(&mut self, name: &str, alias: Option<&TableAlias>) -> Bound<Relation> {
+    /// Binds the table of a temporal join. For a batch query, all rows are current.
+    fn current_rows(&mut self, name: &str, alias: Option<&TableAlias>) -> Bound<Relation> {
+        let is_table =
+            self.environment.catalog.source(name).is_some_and(|source| source.kind == SourceKind::Table);
+        if !is_table || self.common_tables.iter().any(|table| table.definition.alias.name.value == name) {
+            return error(format!(
+                "FOR SYSTEM_TIME needs a table or a materialized view, which \"{}\" is not",
+                field_name(name)
+            ));
+        }
+        match self.environment.now {
+            Some(_) => self.source(&TableReference::bare(name), alias),
+            None => self.source(&TableReference::partial(CURRENT_ROWS, name), alias),
+        }
+    }
+
+    fn source(&mut self, reference: &TableReference, alias: Option<&TableAlias>) -> Bound<Relation> {
+        let name = reference.table();
         let environment = self.environment;
         let Some((source, table)) = environment.catalog.source(name).zip(environment.tables.get(name)) else {
             return error(format!("relation \"{}\" does not exist", field_name(name)));
@@ -186,10 +207,8 @@ impl<'a> Binder<'a> {
         let mut columns = Vec::new();
         for declared in source_columns(source, environment.query) {
             let column = self.new_column(&declared.name, declared.kind);
-            values.push(
-                Expr::Column(Column::new(Some(TableReference::bare(name)), &*declared.name))
-                    .alias(&column.id),
-            );
+            values
+                .push(Expr::Column(Column::new(Some(reference.clone()), &*declared.name)).alias(&column.id));
             columns.push(NamedColumn {
                 is_hidden: is_pseudo(&declared.name),
                 ..NamedColumn::new(&declared.name, column)
@@ -202,7 +221,7 @@ impl<'a> Binder<'a> {
             .filter(|_| has_key)
             .map(|key| columns.iter().find(|named| *named.name == *key.name));
         let key = key.map(|named| Some(named?.column.id.clone())).collect::<Option<_>>().unwrap_or_default();
-        let scan = LogicalPlanBuilder::scan(TableReference::bare(name), Arc::clone(table), None)?.build()?;
+        let scan = LogicalPlanBuilder::scan(reference.clone(), Arc::clone(table), None)?.build()?;
         Ok(Relation::new(project(scan, values)?, Scope::of(Range { key, ..range(name, columns, alias)? })))
     }
 

@@ -1,7 +1,7 @@
 //! The operators of views. Each runs in one task, with the changes of one partition.
 //!
 //! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` (with `row_expression`) computes
-//! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `watermark`, `time` (with `time_queue`), `join`, `aggregate`,
+//! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `watermark`, `time` (with `time_queue`), `join`, `temporal_join`, `aggregate`,
 //! `final_aggregate` and `sessions` (with `accumulator`, `decimal_sum` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`).
 //! `held_output` delays the output of groups, and `failures` counts failed expressions. This file registers them, and `check` validates those of a new plan.
 
@@ -27,6 +27,7 @@ mod small_top_n;
 mod sorted;
 mod state;
 mod stateless;
+mod temporal_join;
 mod time;
 mod time_queue;
 mod top_n;
@@ -116,6 +117,10 @@ pub(crate) fn compile(
         }
         Operator::Join(join) => {
             factory(join::SymmetricHashJoin::new(join, inputs[0].fields.len(), &compiler)?)
+        }
+        Operator::ReadProgress => factory(temporal_join::ReadProgress::default()),
+        Operator::TemporalJoin(join) => {
+            factory(temporal_join::TemporalJoin::new(join, inputs[1].fields.len(), &compiler)?)
         }
         &Operator::TopN { ref ordering, ranking, limit } => {
             factory(top_n::TopN { ordering: ordering.clone(), ranking, limit, is_append_only })

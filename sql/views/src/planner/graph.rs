@@ -149,11 +149,19 @@ impl<'a> Graph<'a> {
         } else {
             self.partitions
         };
-        let senders = (!known.times.is_empty()).then_some(tasks);
+        let senders = (!known.times.is_empty() || known.has_read_progress).then_some(tasks);
         let distribution = keys.clone().map_or(Distribution::Any, Distribution::Hash);
         self.add_after(input, Operator::Exchange { keys, senders }, |properties| {
             properties.distribution = distribution
         })
+    }
+
+    /// Partitions the upserts of a table for a temporal join. The exchange gives the scan tasks of its own, so that a busy
+    /// stream cannot keep them from catching up.
+    pub(super) fn with_read_progress(&mut self, scan: NodeId, keys: &[usize]) -> NodeId {
+        let progress =
+            self.add_after(scan, Operator::ReadProgress, |properties| properties.has_read_progress = true);
+        self.exchange(progress, Some(keys.to_vec()))
     }
 
     /// Partitions rows by exactly these columns, so that two inputs agree.
@@ -340,13 +348,6 @@ impl<'a> Graph<'a> {
             ..self.nodes[*id].clone()
         };
         let nodes: Vec<Node> = needed.iter().map(node).collect();
-        ViewPlan {
-            version: ViewPlan::required_version(&settings, &nodes),
-            settings,
-            partitions: self.partitions,
-            nodes,
-            fields,
-            key,
-        }
+        ViewPlan { version: ViewPlan::VERSION, settings, partitions: self.partitions, nodes, fields, key }
     }
 }

@@ -16,6 +16,7 @@ use tidemill_sql_core::schema::SqlType;
 
 use super::graph::Graph;
 use super::properties::{Distribution, Properties, TimeShift};
+use super::unsupported;
 use crate::plan::{Deadline, Field, Join, JoinKey, JoinKind, NodeId, Operator, Side};
 use crate::scalar::Scalar;
 
@@ -66,12 +67,34 @@ pub(super) fn join(
     right.node = graph.partition_by(right.node, &right.keys);
 
     let keys = join_keys(&left, &right, &matches_null);
-    let operator =
-        Operator::Join(Join { kind, keys, condition, deadlines: [left.deadline(), right.deadline()] });
+    let join = Join { kind, keys, condition, deadlines: [left.deadline(), right.deadline()] };
     let fields = output_fields(graph, kind, &left, &right);
-    let properties = output_properties(graph, kind, &left, &right);
-    let joined = graph.add(operator, vec![left.node, right.node], fields, properties);
+    let nodes = vec![left.node, right.node];
+    let joined = if inputs.iter().any(|input| graph.properties(*input).has_read_progress) {
+        let properties = temporal_properties(graph.properties(left.node), &join, &left.keys)?;
+        graph.add(Operator::TemporalJoin(join), nodes, fields, properties)
+    } else {
+        let properties = output_properties(graph, kind, &left, &right);
+        graph.add(Operator::Join(join), nodes, fields, properties)
+    };
     graph.project(joined, visible_columns(kind, &left, &right))
+}
+
+/// Checks a temporal join, and returns the properties of its output, which is a stream with the times of its left input.
+fn temporal_properties(stream: &Properties, join: &Join, keys: &[usize]) -> Result<Properties> {
+    let problem = if !matches!(join.kind, JoinKind::Inner | JoinKind::Left) {
+        "in a RIGHT or FULL JOIN; use JOIN or LEFT JOIN"
+    } else if !stream.is_append_only {
+        "after rows that can be updated or deleted, which includes STATE_TTL; join the stream itself first, or use a plain join"
+    } else if keys.is_empty() {
+        "without an equality between the stream and the table"
+    } else {
+        return Ok(Properties {
+            times: stream.times.clone(),
+            ..Properties::new(Distribution::Hash(keys.to_vec()), true)
+        });
+    };
+    unsupported(format!("FOR SYSTEM_TIME {problem}"), "SYSTEM_TIME")
 }
 
 impl JoinInput {

@@ -170,7 +170,8 @@ pub(crate) fn plan_view(
     if options.emits_final {
         root = graph.finalize(root).map_or_else(|| plan_err!("{FINAL_WITHOUT_TIME}"), Ok)?;
     }
-    let plan = graph.into_plan(root, fields, settings);
+    let mut plan = graph.into_plan(root, fields, settings);
+    plan.version = plan.required_version();
     for id in 0..plan.nodes.len() {
         budget.check()?;
         operators::check(&plan, id, &functions)?;

@@ -30,11 +30,19 @@ pub(super) struct Properties {
     pub(super) is_append_only: bool,
     /// For a time column: every later change has at least the watermark plus this many milliseconds in it.
     pub(super) times: BTreeMap<usize, i64>,
+    /// Whether the rows are those of the table of a temporal join, and the watermark is its read progress.
+    pub(super) has_read_progress: bool,
 }
 
 impl Properties {
     pub(super) fn new(distribution: Distribution, is_append_only: bool) -> Self {
-        Self { distribution, keys: BTreeSet::new(), is_append_only, times: BTreeMap::new() }
+        Self {
+            distribution,
+            keys: BTreeSet::new(),
+            is_append_only,
+            times: BTreeMap::new(),
+            has_read_progress: false,
+        }
     }
 
     pub(super) fn with_keys(self, keys: impl IntoIterator<Item = BTreeSet<usize>>) -> Self {
@@ -78,6 +86,7 @@ impl Properties {
         };
         Self {
             times: values.iter().enumerate().filter_map(time).collect(),
+            has_read_progress: self.has_read_progress,
             ..Self::new(distribution, self.is_append_only)
         }
         .with_keys(keys.flatten())

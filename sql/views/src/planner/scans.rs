@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use datafusion::common::{Result, plan_datafusion_err};
+use datafusion::common::{Result, TableReference, plan_datafusion_err};
 use tidemill_sql_core::schema::{ROWTIME, SqlType, WINDOW_END, WINDOW_START, extended};
 use tidemill_sql_ksql::ast::SourceKind;
 use tidemill_sql_ksql::catalog::{Catalog, Source};
+use tidemill_sql_standard::CURRENT_ROWS;
 
 use super::ViewOptions;
 use super::graph::Graph;
@@ -83,14 +84,26 @@ impl<'a> Scans<'a> {
     }
 
     /// Returns the changes of some columns of a source.
-    pub(super) fn read(&mut self, graph: &mut Graph<'_>, name: &str, columns: &[&str]) -> Result<NodeId> {
+    pub(super) fn read(
+        &mut self,
+        graph: &mut Graph<'_>,
+        reference: &TableReference,
+        columns: &[&str],
+    ) -> Result<NodeId> {
+        let name = reference.table();
         self.columns
             .entry(name.to_owned())
             .or_default()
             .extend(columns.iter().map(|name| (*name).to_owned()));
         let (scan, source) = self.scan(graph, name)?;
         let node = if self.has_upserts(source) {
-            table(graph, scan, source)
+            let key: Vec<usize> = (0..key_names(source).len()).collect();
+            // Upserts are repartitioned by their key, because producers differ in their partitioners and serializers.
+            let upserts = match reference.schema() {
+                Some(CURRENT_ROWS) => graph.with_read_progress(scan, &key),
+                _ => graph.partition_by(scan, &key),
+            };
+            latest(graph, upserts, source)
         } else {
             self.stream(graph, scan, source)
         };
@@ -143,16 +156,15 @@ fn position(fields: &[Field], name: &str) -> Option<usize> {
     fields.iter().position(|field| *field.name == *name)
 }
 
-/// Repartitions upserts by their key, because producers differ in their partitioners and serializers.
-fn table(graph: &mut Graph<'_>, scan: NodeId, source: &Source) -> NodeId {
-    let key: Vec<usize> = (0..key_names(source).len()).collect();
-    let input = graph.partition_by(scan, &key);
-    let fields = graph.fields(scan)[..graph.width(scan) - UPSERT_COLUMNS.len()].to_vec();
+/// Turns upserts that are partitioned by their key into changes.
+fn latest(graph: &mut Graph<'_>, input: NodeId, source: &Source) -> NodeId {
+    let key_count = key_names(source).len();
+    let fields = graph.fields(input)[..graph.width(input) - UPSERT_COLUMNS.len()].to_vec();
     let view_key = source
         .schema
         .view_key()
         .and_then(|parts| parts.iter().map(|part| position(&fields, &part.name)).collect());
-    let keys = view_key.into_iter().chain([key.iter().copied().collect()]);
-    let properties = Properties::new(graph.properties(input).distribution.clone(), false).with_keys(keys);
-    graph.add(Operator::Latest { key_count: key.len() }, vec![input], fields, properties)
+    let keys = view_key.into_iter().chain([(0..key_count).collect()]);
+    let properties = Properties { is_append_only: false, ..graph.properties(input).clone() }.with_keys(keys);
+    graph.add(Operator::Latest { key_count }, vec![input], fields, properties)
 }

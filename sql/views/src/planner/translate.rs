@@ -59,7 +59,7 @@ impl<'a, 'b> Translator<'a, 'b> {
             LogicalPlan::TableScan(scan) => {
                 let columns: Vec<&str> =
                     scan.projected_schema.fields().iter().map(|field| field.name().as_str()).collect();
-                let node = self.scans.read(self.graph, scan.table_name.table(), &columns)?;
+                let node = self.scans.read(self.graph, &scan.table_name, &columns)?;
                 Ok(Relation::new(self.graph, node, self.domain))
             }
             LogicalPlan::SubqueryAlias(alias) => self.relation(&alias.input),

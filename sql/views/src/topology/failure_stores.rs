@@ -29,6 +29,7 @@ fn has_shareable_store(operator: &Operator) -> bool {
             | Operator::Aggregate { .. }
             | Operator::Sessions(_)
             | Operator::Join(_)
+            | Operator::TemporalJoin(_)
             | Operator::TopN { .. }
             | Operator::Over { .. }
             | Operator::Exchange { senders: Some(_), .. }
