@@ -4,7 +4,7 @@
 //! `definitions` creates, alters, rebuilds and drops streams and tables. `inference` and `subjects` connect them to a
 //! Schema Registry. `views` creates materialized views, `replacements` replaces them and refreshes tables, and
 //! `dependents` finds the queries that a change affects. `dialects` checks those that read exact types as ksqlDB's.
-//! `started_query` is the state of one query.
+//! `plain_views` creates and drops the views without a stored result. `started_query` is the state of one query.
 
 mod definitions;
 mod dependents;
@@ -12,6 +12,7 @@ mod dialects;
 #[cfg(test)]
 mod golden_plans;
 mod inference;
+mod plain_views;
 mod replacements;
 mod started_query;
 mod subjects;
@@ -33,7 +34,9 @@ pub(crate) use self::subjects::{Registration, registry_of};
 pub(crate) use self::views::PartitionCounts;
 use tidemill_sql_core::schema::{Column, SqlType};
 use tidemill_sql_ksql::analyzer::{Defaults, SinkTarget};
-use tidemill_sql_ksql::ast::{Pause, SourceKind, Statement, name_suggestion};
+use tidemill_sql_ksql::ast::{
+    CreateSource, CreateSourceAs, CreateView, Pause, SourceKind, Statement, name_suggestion,
+};
 use tidemill_sql_ksql::catalog::{Catalog, Source, WindowType};
 use tidemill_sql_ksql::engine::{InsertedRecord, Insertion, SqlError, ValueCodec, insert, is_key, topology};
 use tidemill_sql_ksql::expressions::AnalysisError;
@@ -254,7 +257,14 @@ impl Session {
     /// # Errors
     /// [`AnalysisError`] if the statement fails.
     pub(crate) fn statement(&mut self, parsed: &ParsedStatement) -> Result<ExecutedStatement, AnalysisError> {
+        if let Statement::CreateSource(CreateSource { name, .. })
+        | Statement::CreateSourceAs(CreateSourceAs { name, .. })
+        | Statement::CreateView(CreateView { name, .. }) = &parsed.statement
+        {
+            self.check_no_plain_view(name)?;
+        }
         match &parsed.statement {
+            Statement::CreatePlainView(create) => self.create_plain_view(create, &parsed.text)?,
             Statement::CreateSource(create) => self.create(create, &parsed.text)?,
             Statement::CreateSourceAs(create) => self.create_as(create, &parsed.text)?,
             Statement::CreateView(create) => self.create_view(create, &parsed.text)?,
@@ -268,7 +278,9 @@ impl Session {
                 self.insert_warning = warning;
                 return Ok(ExecutedStatement::Inserted(record));
             }
-            Statement::DropSource { .. } => self.drop_with_dependents(parsed)?,
+            Statement::DropSource { .. } | Statement::DropPlainView { .. } => {
+                self.drop_with_dependents(parsed)?
+            }
             Statement::RefreshView(name) => self.for_submitter_of(name, Self::refresh_view)?,
             Statement::RefreshTable(name) => self.for_submitter_of(name, Self::refresh_table)?,
             Statement::AlterSource { kind, name, span, columns } => {

@@ -2,7 +2,7 @@
 
 use tidemill_sql::responses::{
     ArgumentInfo, ConnectorPlugin, ConnectorSummary, Entity, FieldInfo, FunctionDescription, FunctionSummary,
-    OverloadInfo, PropertyInfo, QueryDescription, QuerySummary, SchemaAssertion, SchemaInfo,
+    OverloadInfo, PlainViewInfo, PropertyInfo, QueryDescription, QuerySummary, SchemaAssertion, SchemaInfo,
     SourceDescription, SourceSummary, TopicInfo, VariableInfo, ViewInfo,
 };
 
@@ -23,6 +23,7 @@ pub(super) fn entity(response: &ReceivedResponse, format: OutputFormat) -> Strin
 fn text(entity: &Entity) -> Option<String> {
     Some(match entity {
         Entity::Streams { streams: sources } | Entity::Tables { tables: sources } => table(sources),
+        Entity::Views { views } => table(views),
         Entity::MaterializedViews { views } => table(views),
         Entity::Queries { queries } => table(queries),
         Entity::KafkaTopics { topics } => table(topics),
@@ -83,6 +84,14 @@ impl Row for SourceSummary {
     fn cells(&self) -> Vec<String> {
         let windowed = or_dash(self.is_windowed.map(|is_windowed| if is_windowed { "yes" } else { "no" }));
         vec![cell(&self.name), cell(&self.topic), cell(&self.key_format), cell(&self.value_format), windowed]
+    }
+}
+
+impl Row for PlainViewInfo {
+    const TITLES: &'static [&'static str] = &["NAME", "DIALECT", "READS"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![cell(&self.name), cell(&self.dialect), cell(&self.reads.join(", "))]
     }
 }
 

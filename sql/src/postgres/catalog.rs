@@ -1,4 +1,4 @@
-//! Answers the catalog queries of psql's `\d`, `\dt` and `\dm`. They are recognised by their start; other catalog queries are rejected.
+//! Answers the catalog queries of psql's `\d`, `\dt`, `\dv` and `\dm`. They are recognised by their start; other catalog queries are rejected.
 
 use regex_automata::meta::Regex;
 use tidemill_sql_ksql::ast::SourceKind;
@@ -14,23 +14,51 @@ const SCHEMA: &str = "public";
 const OF_ABSENT_OBJECTS: [&str; 4] =
     ["SELECT pol.polname", "SELECT oid, stxrelid", "SELECT pubname", "SELECT c.oid::pg_catalog.regclass"];
 
-/// Returns the name and the type of each column that `SELECT *` has.
-pub(super) fn columns(source: &Source) -> Vec<[String; 2]> {
-    let shown =
-        source.schema.key().chain(source.schema.value()).filter(|column| !source.is_hidden(&column.name));
-    shown.map(|column| [shown_name(&column.name), type_name(&column.kind)]).collect()
+/// A stream, table or view.
+pub(super) struct Relation<'a> {
+    pub(super) name: &'a str,
+    /// The `relkind`.
+    kind: &'static str,
+    kind_name: &'static str,
+    /// The name and the type of each column that `SELECT *` has.
+    pub(super) columns: Vec<[String; 2]>,
 }
 
-fn oid(source: &Source) -> String {
-    murmur3::murmur3_32(&mut source.name.as_bytes(), 0).unwrap_or_default().to_string()
-}
+impl<'a> Relation<'a> {
+    /// Returns the relations, ordered by name.
+    pub(super) fn all(catalog: &'a Catalog) -> impl Iterator<Item = Self> {
+        let views = catalog.plain_views().map(|view| Self {
+            name: &view.name,
+            kind: "v",
+            kind_name: "view",
+            columns: view
+                .columns
+                .iter()
+                .map(|column| [shown_name(&column.name), type_name(&column.kind)])
+                .collect(),
+        });
+        let mut all: Vec<Self> = catalog.sources().map(|source| Self::of(source)).chain(views).collect();
+        all.sort_by_key(|relation| relation.name);
+        all.into_iter()
+    }
 
-/// Returns the `relkind` and the word for it.
-fn kind(source: &Source) -> (&'static str, &'static str) {
-    match source.kind {
-        _ if source.is_view() => ("m", "materialized view"),
-        SourceKind::Stream => ("r", "stream"),
-        SourceKind::Table => ("r", "table"),
+    fn of(source: &'a Source) -> Self {
+        let shown =
+            source.schema.key().chain(source.schema.value()).filter(|column| !source.is_hidden(&column.name));
+        Self {
+            name: &source.name,
+            kind: if source.is_view() { "m" } else { "r" },
+            kind_name: match source.kind {
+                _ if source.is_view() => "materialized view",
+                SourceKind::Stream => "stream",
+                SourceKind::Table => "table",
+            },
+            columns: shown.map(|column| [shown_name(&column.name), type_name(&column.kind)]).collect(),
+        }
+    }
+
+    fn oid(&self) -> String {
+        murmur3::murmur3_32(&mut self.name.as_bytes(), 0).unwrap_or_default().to_string()
     }
 }
 
@@ -57,8 +85,8 @@ fn selected_names(text: &str) -> Vec<String> {
     names
 }
 
-/// Returns the sources that meet the conditions of a query.
-fn sources<'a>(text: &str, catalog: &'a Catalog) -> Result<Vec<&'a Source>> {
+/// Returns the relations that meet the conditions of a query.
+fn relations<'a>(text: &str, catalog: &'a Catalog) -> Result<Vec<Relation<'a>>> {
     let pattern = |column: &str| {
         let written =
             between(text, &format!("{column} OPERATOR(pg_catalog.~) "), " COLLATE").unwrap_or_default();
@@ -73,40 +101,38 @@ fn sources<'a>(text: &str, catalog: &'a Catalog) -> Result<Vec<&'a Source>> {
     let id = ["WHERE c.oid = '", "WHERE a.attrelid = '", "pg_get_viewdef('"]
         .iter()
         .find_map(|start| between(text, start, "'"));
-    let is_meant = |source: &&Source| {
-        name.is_match(&shown_name(&source.name))
+    let is_meant = |relation: &Relation<'_>| {
+        name.is_match(&shown_name(relation.name))
             && schema.is_match(SCHEMA)
-            && kinds.is_none_or(|kinds| kinds.contains(kind(source).0))
-            && id.is_none_or(|id| id == oid(source))
+            && kinds.is_none_or(|kinds| kinds.contains(relation.kind))
+            && id.is_none_or(|id| id == relation.oid())
     };
-    Ok(catalog.sources().map(|source| &**source).filter(is_meant).collect())
+    Ok(Relation::all(catalog).filter(is_meant).collect())
 }
 
 pub(super) fn answer(query: &str, catalog: &Catalog) -> Result<Portal> {
     let text = query.split_whitespace().collect::<Vec<_>>().join(" ");
     let mut names = selected_names(&text);
-    let sources = sources(&text, catalog)?;
+    let relations = relations(&text, catalog)?;
     let row = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect::<Vec<_>>();
-    let each = |cells: &dyn Fn(&Source) -> Vec<String>| {
-        sources.iter().map(|source| cells(source)).collect::<Vec<_>>()
-    };
+    let each = |cells: &dyn Fn(&Relation<'_>) -> Vec<String>| relations.iter().map(cells).collect::<Vec<_>>();
     let starts = |start: &str| text.get(..start.len()).is_some_and(|first| first.eq_ignore_ascii_case(start));
     let rows = if starts(r#"SELECT n.nspname as "Schema", c.relname as "Name", CASE c.relkind"#) {
-        each(&|source| row(&[SCHEMA, &shown_name(&source.name), kind(source).1]))
+        each(&|relation| row(&[SCHEMA, &shown_name(relation.name), relation.kind_name]))
     } else if starts("SELECT c.oid, n.nspname, c.relname FROM pg_catalog.pg_class") {
-        each(&|source| row(&[&oid(source), SCHEMA, &shown_name(&source.name)]))
+        each(&|relation| row(&[&relation.oid(), SCHEMA, &shown_name(relation.name)]))
     } else if starts("SELECT c.relchecks, c.relkind") {
-        each(&|source| row(&["0", kind(source).0, "f", "f", "f", "f", "f", "f", "f", "", "0", "", "p", "d"]))
+        each(&|relation| row(&["0", relation.kind, "f", "f", "f", "f", "f", "f", "f", "", "0", "", "p", "d"]))
     } else if starts("SELECT a.attname, pg_catalog.format_type") {
         // psql would print a storage mode of `???` for an empty one.
         let storage = names.iter().any(|name| name == "attstorage").then_some("p");
-        let columns = sources.iter().flat_map(|source| columns(source));
+        let columns = relations.iter().flat_map(|relation| &relation.columns);
         columns
-            .map(|[name, kind]| row(&[&name, &kind, "", "f", "", "", "", storage.unwrap_or_default()]))
+            .map(|[name, kind]| row(&[name, kind, "", "f", "", "", "", storage.unwrap_or_default()]))
             .collect()
     } else if starts("SELECT pg_catalog.pg_get_viewdef(") {
         names = row(&["pg_get_viewdef"]);
-        each(&|source| vec![format!(" -- see DESCRIBE {} EXTENDED", shown_name(&source.name))])
+        each(&|relation| vec![format!(" -- see DESCRIBE {} EXTENDED", shown_name(relation.name))])
     } else if starts("SELECT version") {
         names = row(&["version"]);
         vec![vec![format!("PostgreSQL 14.0 (Tidemill {})", env!("CARGO_PKG_VERSION"))]]
@@ -116,7 +142,7 @@ pub(super) fn answer(query: &str, catalog: &Catalog) -> Result<Portal> {
     } else if OF_ABSENT_OBJECTS.into_iter().any(starts) {
         Vec::new()
     } else {
-        let message = "of the catalog, only psql's \\d, \\dt and \\dm are supported; use SHOW TABLES, SHOW MATERIALIZED VIEWS or DESCRIBE";
+        let message = "of the catalog, only psql's \\d, \\dt, \\dv and \\dm are supported; use SHOW TABLES, SHOW MATERIALIZED VIEWS or DESCRIBE";
         return Err(Error::new(UNSUPPORTED, message));
     };
     let width = names.len();

@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde_json::{Map, Value as Json};
 use tidemill_sql_ksql::catalog::Catalog;
 
-use super::catalog::columns;
+use super::catalog::Relation;
 use super::portal::Portal;
 use crate::responses::{Entity, SourceDescription, StatementResponse, to_json};
 
@@ -30,6 +30,7 @@ pub(super) fn listing(response: Option<&StatementResponse>, catalog: &Catalog) -
         ),
         Entity::SourceDescription { source_description } => source_listing(source_description, catalog),
         Entity::Streams { streams: sources } | Entity::Tables { tables: sources } => row_per_item(sources),
+        Entity::Views { views } => row_per_item(views),
         Entity::MaterializedViews { views } => row_per_item(views),
         Entity::SourceDescriptions { source_descriptions } => row_per_item(source_descriptions),
         Entity::Queries { queries } => row_per_item(queries),
@@ -55,9 +56,9 @@ pub(super) fn listing(response: Option<&StatementResponse>, catalog: &Catalog) -
 
 /// Lists the columns of a source, or its whole description after `EXTENDED`.
 fn source_listing(description: &SourceDescription, catalog: &Catalog) -> Portal {
-    match catalog.source(&description.name) {
-        Some(source) if !description.extended => {
-            let rows = columns(source).into_iter().map(|column| column.map(Some).into());
+    match Relation::all(catalog).find(|relation| *relation.name == description.name) {
+        Some(relation) if !description.extended => {
+            let rows = relation.columns.into_iter().map(|column| column.map(Some).into());
             Portal::listing(names(&["column", "type"]), rows)
         }
         _ => row_per_member(description),

@@ -11,7 +11,7 @@ use super::connectors::{
     ConnectorDescription, ConnectorPlugin, ConnectorSummary, CreatedConnector, DroppedConnector,
 };
 use super::functions::{FunctionDescription, FunctionSummary};
-use super::listings::{PropertyList, TopicInfo, TypeList, VariableInfo, ViewInfo};
+use super::listings::{PlainViewInfo, PropertyList, TopicInfo, TypeList, VariableInfo, ViewInfo};
 use super::queries::{QueryDescription, QuerySummary};
 use super::sources::{SourceDescription, SourceSummary};
 
@@ -46,7 +46,7 @@ pub struct Warning {
     pub message: String,
 }
 
-/// The result of a statement. The tags are ksqlDB's, except for `materialized_views` and `show_create`.
+/// The result of a statement. The tags are ksqlDB's, except for `views`, `materialized_views` and `show_create`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(tag = "@type", rename_all = "snake_case", rename_all_fields = "camelCase")]
 pub enum Entity {
@@ -62,6 +62,10 @@ pub enum Entity {
     Tables {
         #[serde(default)]
         tables: Vec<SourceSummary>,
+    },
+    Views {
+        #[serde(default)]
+        views: Vec<PlainViewInfo>,
     },
     MaterializedViews {
         #[serde(default)]

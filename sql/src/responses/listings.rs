@@ -23,6 +23,15 @@ pub struct ViewInfo {
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
+pub struct PlainViewInfo {
+    pub name: String,
+    pub dialect: String,
+    /// The streams, tables and views that its query names.
+    pub reads: Vec<String>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 pub struct TopicInfo {
     pub name: String,
     /// The number of replicas of each partition.

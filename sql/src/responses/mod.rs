@@ -44,6 +44,6 @@ pub(crate) use information::{ClusterId, EmptyBody, Health, HealthCheck, HealthDe
 pub use information::{InfoResponse, ServerInfo};
 pub use json::from_json;
 pub(crate) use json::{to_json, to_text, try_from_json};
-pub use listings::{PropertyInfo, PropertyList, TopicInfo, TypeList, VariableInfo, ViewInfo};
+pub use listings::{PlainViewInfo, PropertyInfo, PropertyList, TopicInfo, TypeList, VariableInfo, ViewInfo};
 pub use queries::{PersistentQueryDetails, QueryDescription, QueryErrorInfo, QueryErrorKind, QuerySummary};
 pub use sources::{GroupOffsets, PartitionOffsets, SourceDescription, SourceSummary, TopicOffsets};

@@ -23,7 +23,7 @@ pub struct SourceSummary {
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct SourceDescription {
-    /// `STREAM` or `TABLE`.
+    /// `STREAM`, `TABLE`, or `VIEW` for a plain view.
     #[serde(rename = "type")]
     pub kind: String,
     pub name: String,

@@ -370,6 +370,7 @@ impl Session {
                 writers.join(", ")
             )));
         }
+        self.check_no_view_reads(name)?;
         Arc::make_mut(&mut self.queries).retain(|_, started| started.query.sink.name != *name);
         self.catalog.remove(name);
         Arc::make_mut(&mut self.definitions).remove(name);
@@ -401,6 +402,7 @@ impl Session {
                      Existing output is not rewritten, so new columns are null in earlier records."
                 ))
             }
+            Statement::CreatePlainView(create) => self.plain_view_consequence(&create.name),
             Statement::CreateSource(CreateSource { name, or_replace: true, .. })
             | Statement::AlterSource { name, .. } => {
                 let readers = self.readers(name);

@@ -43,6 +43,9 @@ impl StartedQuery {
 impl Session {
     /// Returns why a query no longer fits the captured tables and the views that it reads.
     pub(crate) fn outdated_source(&self, started: &StartedQuery) -> Option<String> {
+        if let Some(view) = self.changed_plain_view(started) {
+            return Some(format!("the definition of view {view} has changed"));
+        }
         let current = started.query.sources.iter().filter(|name| self.replacement_of(name).is_none());
         let current = current.filter_map(|name| self.catalog.source(name));
         current
@@ -75,27 +78,39 @@ impl Session {
         self.readers(name).into_iter().filter_map(stranded).collect()
     }
 
-    pub(super) fn check_no_cycle(&self, query: &PersistentQuery) -> Result<(), AnalysisError> {
-        let name = &query.sink.name;
-        let mut pending: Vec<&Arc<str>> = query.sources.iter().collect();
+    /// Returns some sources, and all that the queries which write them read, directly or not.
+    pub(super) fn upstream_of<'a>(&'a self, mut pending: Vec<&'a Arc<str>>) -> BTreeSet<&'a Arc<str>> {
         let mut visited = BTreeSet::new();
         while let Some(source) = pending.pop() {
-            if source == name {
-                return Err(AnalysisError::new(format!(
-                    "{name} cannot read itself, directly or through another view"
-                )));
-            }
             if visited.insert(source) {
                 pending
                     .extend(self.writers(source).into_iter().flat_map(|id| &self.queries[id].query.sources));
             }
+        }
+        visited
+    }
+
+    pub(super) fn check_no_cycle(&self, query: &PersistentQuery) -> Result<(), AnalysisError> {
+        let name = &query.sink.name;
+        if self.upstream_of(query.sources.iter().collect()).contains(name) {
+            return Err(AnalysisError::new(format!(
+                "{name} cannot read itself, directly or through another view"
+            )));
         }
         Ok(())
     }
 
     /// Returns the statements that `DROP .. CASCADE` executes before its own, in order; none for another statement.
     pub(crate) fn cascade(&self, parsed: &ParsedStatement) -> Vec<ParsedStatement> {
-        let Statement::DropSource { name, cascades: true, .. } = &parsed.statement else { return Vec::new() };
+        let name = match &parsed.statement {
+            Statement::DropSource { name, cascades: true, .. } if self.catalog.source(name).is_some() => name,
+            Statement::DropPlainView { name, cascades: true, .. }
+                if self.catalog.plain_view(name).is_some() =>
+            {
+                name
+            }
+            _ => return Vec::new(),
+        };
         let mut statements = Vec::new();
         self.collect_dependents(
             name,
@@ -117,7 +132,8 @@ impl Session {
         for (id, started) in self.queries.iter().filter(|(_, started)| !started.only_materializes) {
             let sink = &started.query.sink;
             let is_insert = id.starts_with(INSERT_ID_PREFIX);
-            if !(started.query.sources.contains(name) || is_insert && sink.name == *name) {
+            let is_reader = started.query.sources.contains(name) || started.reads_plain_view(name);
+            if !(is_reader || is_insert && sink.name == *name) {
                 continue;
             }
             let is_serving =
@@ -137,25 +153,44 @@ impl Session {
                 });
             }
         }
+        for view in self.catalog.plain_views().filter(|view| view.reads.contains(name)) {
+            if visited.insert(Arc::clone(&view.name)) {
+                self.collect_dependents(&view.name, span, visited, statements);
+                statements.push(ParsedStatement {
+                    statement: Statement::DropPlainView {
+                        name: Arc::clone(&view.name),
+                        if_exists: false,
+                        cascades: false,
+                    },
+                    text: format!("DROP VIEW {};", quoted(&view.name)).into(),
+                    subject: span,
+                });
+            }
+        }
     }
 
     pub(super) fn drop_with_dependents(&mut self, parsed: &ParsedStatement) -> Result<(), AnalysisError> {
-        let Statement::DropSource { kind, name, span, if_exists, is_view, .. } = &parsed.statement else {
-            return Ok(());
-        };
-        if self.catalog.source(name).is_some_and(|source| source.is_view() != *is_view) {
-            let advice = if *is_view {
-                "is not a materialized view; use DROP STREAM or DROP TABLE"
-            } else {
-                "is a materialized view; use DROP MATERIALIZED VIEW"
+        if let Statement::DropSource { name, span, is_view, .. } = &parsed.statement {
+            let advice = match self.catalog.source(name).map(|source| source.is_view()) {
+                Some(false) if *is_view => Some("is not a materialized view; use DROP STREAM or DROP TABLE"),
+                Some(true) if !is_view => Some("is a materialized view; use DROP MATERIALIZED VIEW"),
+                _ => self.catalog.plain_view(name).map(|_| "is a plain view; use DROP VIEW"),
             };
-            return Err(AnalysisError::at(*span, format!("{name} {advice}")));
+            if let Some(advice) = advice {
+                return Err(AnalysisError::at(*span, format!("{name} {advice}")));
+            }
         }
         let mut changed = self.clone();
         for dependent in self.cascade(parsed) {
             changed.statement(&dependent)?;
         }
-        changed.drop_source(*kind, name, *span, *if_exists)?;
+        match &parsed.statement {
+            Statement::DropSource { kind, name, span, if_exists, .. } => {
+                changed.drop_source(*kind, name, *span, *if_exists)?
+            }
+            Statement::DropPlainView { name, if_exists, .. } => changed.drop_plain_view(name, *if_exists)?,
+            _ => {}
+        }
         *self = changed;
         Ok(())
     }

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use tidemill_access::Identity;
 use tidemill_sql_ksql::analyzer::{PersistentQuery, define, materialized_source};
 use tidemill_sql_ksql::ast::{CreateView, Properties, Statement, TableOrigin};
-use tidemill_sql_ksql::catalog::{Catalog, Source};
+use tidemill_sql_ksql::catalog::{Catalog, PlainView, Source};
 use tidemill_sql_ksql::expressions::AnalysisError;
 use tidemill_sql_ksql::parser::parse;
 use tidemill_sql_views::View;
@@ -44,6 +44,9 @@ pub(crate) struct CommandDetails {
     /// The caller, if ACLs limit it. Its query decodes only the schemas that it may read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) submitter: Option<Identity>,
+    /// The result of `CREATE VIEW`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) plain_view: Option<Arc<PlainView>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

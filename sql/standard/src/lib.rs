@@ -13,7 +13,8 @@
 //! * Parsing: `statement` parses standard SQL with ksqlDB's identifier rules, and `size_check` limits its depth.
 //!   `ksql_syntax`, `postgres_syntax`, `pitfalls` and `sort_columns` rewrite it, `foreign_syntax`
 //!   rejects other systems' constructs, `merged_columns` some joins with `USING`, `join_aliases` corrects others, and `provenance` keeps
-//!   pseudocolumns out of `*`. `syntax_pass` walks the tree for them. `temporal_syntax` marks the tables of temporal joins.
+//!   pseudocolumns out of `*`. `syntax_pass` walks the tree for them. `temporal_syntax` marks the tables of temporal joins,
+//!   and `plain_views` inlines views.
 //! * Sources: `source_table` is the `TableProvider`, `pushdown` passes filters to it, and `reader` is the
 //!   interface that the server implements. `columns` converts rows to and from Arrow.
 //! * Functions: `shared` and `ksql_aggregates` evaluate ksqlDB's functions. `bounded` limits the memory of DataFusion's
@@ -47,6 +48,7 @@ mod ksql_aggregates;
 mod ksql_syntax;
 mod merged_columns;
 mod pitfalls;
+mod plain_views;
 mod planning_budget;
 mod postgres;
 mod postgres_syntax;

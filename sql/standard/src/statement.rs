@@ -2,6 +2,7 @@
 //! accesses a struct field.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use datafusion::common::TableReference;
 use datafusion::sql::parser::Statement;
@@ -13,6 +14,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Wor
 use serde::{Deserialize, Serialize};
 use tidemill_sql_core::Dialect;
 use tidemill_sql_core::schema::is_pseudo;
+use tidemill_sql_ksql::catalog::{Catalog, PlainView};
 
 use super::inlined_size::InlinedSize;
 use super::ksql_aggregates::needs_order;
@@ -35,6 +37,8 @@ pub struct StandardQuery {
     pub(super) templates: TemplateTable,
     /// The names of the streams and tables that it reads.
     pub sources: Vec<String>,
+    /// The plain views that it reads, directly or not.
+    pub plain_views: Vec<Arc<PlainView>>,
     /// The pseudocolumns (`ROWTIME`, `ROWPARTITION`, `ROWOFFSET`) that the query mentions.
     pub(super) provenance: BTreeSet<String>,
     /// Whether it calls an aggregate that needs its rows in source order.
@@ -93,16 +97,28 @@ impl StandardQuery {
     /// # Errors
     /// [`ParseError`] if the syntax is invalid or the query exceeds a size limit.
     pub fn read(text: &str, settings: QuerySettings) -> Result<Self, ParseError> {
-        let dialect = settings.dialect;
-        let grammar: &dyn ParserDialect = if dialect.is_ksqldb() { &GenericDialect {} } else { &Grammar };
-        let mut tokens =
-            Tokenizer::new(grammar, text).tokenize_with_location().map_err(ParseError::syntax)?;
-        tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
-        if tokens.len() > MAX_TOKENS {
-            return Err(ParseError::Invalid(format!("the query has more than {MAX_TOKENS} tokens")));
+        Self::of_tokens(&tokenized(text, settings.dialect)?, settings)
+    }
+
+    /// As [`Self::read`], and inlines the plain views that the query reads.
+    ///
+    /// # Errors
+    /// [`ParseError`] also if such a view has another dialect.
+    pub fn read_in(text: &str, settings: QuerySettings, catalog: &Catalog) -> Result<Self, ParseError> {
+        let query = Self::read(text, settings)?;
+        let plain_views = catalog.plain_views_behind(query.sources.iter().map(String::as_str));
+        if plain_views.is_empty() {
+            return Ok(query);
         }
+        let dialect = query.settings.dialect;
+        let tokens = super::plain_views::with_views(tokenized(text, dialect)?, &plain_views, dialect)?;
+        Ok(Self { plain_views, ..Self::of_tokens(&tokens, query.settings)? })
+    }
+
+    fn of_tokens(tokens: &[TokenWithSpan], settings: QuerySettings) -> Result<Self, ParseError> {
+        let dialect = settings.dialect;
         let tokens =
-            super::temporal_syntax::with_temporal_tables(&tokens, dialect).map_err(ParseError::Invalid)?;
+            super::temporal_syntax::with_temporal_tables(tokens, dialect).map_err(ParseError::Invalid)?;
         super::foreign_syntax::check(&tokens, dialect).map_err(ParseError::Invalid)?;
         let tokens = super::window_syntax::with_windows(&tokens).map_err(ParseError::Invalid)?;
         let mut templates = TemplateTable::default();
@@ -116,7 +132,7 @@ impl StandardQuery {
         let provenance = provenance.collect();
         let is_ordered =
             tokens.iter().any(|token| matches!(&token.token, Token::Word(word) if needs_order(&word.value)));
-        let mut parser = Parser::new(grammar).with_tokens_with_locations(tokens);
+        let mut parser = Parser::new(grammar(dialect)).with_tokens_with_locations(tokens);
         let mut query = parser.parse_query().map_err(ParseError::syntax)?;
         parser
             .expect_token(&Token::SemiColon)
@@ -142,8 +158,23 @@ impl StandardQuery {
         if let Some(tables) = tables {
             sources.retain(|name| tables.contains(name));
         }
-        Ok(Self { statement, templates, sources, provenance, is_ordered, settings })
+        Ok(Self { statement, templates, sources, plain_views: Vec::new(), provenance, is_ordered, settings })
     }
+}
+
+fn grammar(dialect: Dialect) -> &'static dyn ParserDialect {
+    if dialect.is_ksqldb() { &GenericDialect {} } else { &Grammar }
+}
+
+/// Returns the tokens of a text without its white space.
+pub(super) fn tokenized(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan>, ParseError> {
+    let mut tokens =
+        Tokenizer::new(grammar(dialect), text).tokenize_with_location().map_err(ParseError::syntax)?;
+    tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
+    if tokens.len() > MAX_TOKENS {
+        return Err(ParseError::Invalid(format!("the query has more than {MAX_TOKENS} tokens")));
+    }
+    Ok(tokens)
 }
 
 /// Upper-cases unquoted names, and rewrites `->field` to `["FIELD"]`. The double quotes distinguish it from a

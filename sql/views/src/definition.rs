@@ -129,6 +129,32 @@ fn split_position<'a>(message: &'a str, query: &str) -> Option<(usize, &'a str)>
     Some((start + before, message))
 }
 
+/// Returns an error at the position that `message` starts with, or else at a word of the view's query.
+pub(super) fn error_in(create: &CreateView, word: Option<&str>, message: String) -> AnalysisError {
+    let (offset, message) = match split_position(&message, &create.query) {
+        Some((offset, message)) => (Some(offset), message.to_owned()),
+        None => (word.and_then(|word| find_word(&create.query, word)), message),
+    };
+    let start = create.query_span.start + offset.unwrap_or(0);
+    AnalysisError::at(Span { start, end: start }, message)
+}
+
+/// Parses the query of a view, and checks that its sources exist.
+pub(super) fn read_query(
+    create: &CreateView,
+    settings: QuerySettings,
+    catalog: &Catalog,
+) -> Result<StandardQuery, AnalysisError> {
+    let query = StandardQuery::read_in(&format!("{};", create.query), settings, catalog)
+        .map_err(|error| error_in(create, None, error.to_string()))?;
+    match query.sources.iter().find(|name| catalog.source(name).is_none()) {
+        Some(name) => {
+            Err(error_in(create, Some(name), format!("{name} does not exist.{}", catalog.suggestion(name))))
+        }
+        None => Ok(query),
+    }
+}
+
 /// What gives the names in the query of a view their meaning.
 pub struct PlanningScope<'a> {
     pub catalog: &'a Catalog,
@@ -143,25 +169,13 @@ pub fn view_plan(
     partitions: &dyn Fn(&Source) -> i32,
     budget: &PlanningBudget,
 ) -> Result<ViewPlan, AnalysisError> {
-    let at_offset = |offset: Option<usize>, message: String| {
-        let start = create.query_span.start + offset.unwrap_or(0);
-        AnalysisError::at(Span { start, end: start }, message)
-    };
-    let at = |word: Option<&str>, message: String| match split_position(&message, &create.query) {
-        Some((offset, message)) => at_offset(Some(offset), message.to_owned()),
-        None => at_offset(word.and_then(|word| find_word(&create.query, word)), message),
-    };
+    let at = |word: Option<&str>, message: String| error_in(create, word, message);
     let PlanningScope { catalog, functions, settings } = scope;
     let catalog = &catalog.in_dialect(settings.dialect);
-    let query = StandardQuery::read(&format!("{};", create.query), settings)
-        .map_err(|error| at(None, error.to_string()))?;
-    let mut counts = BTreeMap::new();
-    for name in &query.sources {
-        let source = catalog
-            .source(name)
-            .ok_or_else(|| at(Some(name), format!("{name} does not exist.{}", catalog.suggestion(name))))?;
-        counts.insert(Arc::clone(&source.name), partitions(source));
-    }
+    let query = read_query(create, settings, catalog)?;
+    let sources = query.sources.iter().filter_map(|name| catalog.source(name));
+    let counts: BTreeMap<Arc<str>, i32> =
+        sources.map(|source| (Arc::clone(&source.name), partitions(source))).collect();
     for shared in SharedTopic::among(counts.keys().filter_map(|name| catalog.source(name))) {
         if let Some(message) = shared_topics::conflict(&shared) {
             return Err(at(Some(&shared.second.name), message));

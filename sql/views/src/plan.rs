@@ -1,6 +1,7 @@
 //! The stream plan of a view. It is stored as JSON in the command topic, so that a new planner cannot change the meaning of
 //! existing state. Within a version, fields and variants are only added.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,9 @@ pub struct ViewPlan {
     pub fields: Vec<Field>,
     /// Columns that identify a row of the result, if there are any. The last node is partitioned by them.
     pub key: Option<Vec<usize>>,
+    /// The text that was inlined for each plain view. The plan is outdated if one of them changes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub plain_views: BTreeMap<Arc<str>, Arc<str>>,
 }
 
 impl ViewPlan {
@@ -43,7 +47,7 @@ impl ViewPlan {
     pub(crate) fn required_version(&self) -> u32 {
         let interval_length = Function::Named(INTERVAL_LENGTH.to_owned());
         let mut expressions = self.nodes.iter().flat_map(|node| node.operator.expressions());
-        if self.has_temporal_join() {
+        if self.has_temporal_join() || !self.plain_views.is_empty() {
             Self::VERSION
         } else if self.settings.dialect.is_ksqldb()
             && !expressions.any(|scalar| scalar.calls(&interval_length))

@@ -26,6 +26,14 @@ pub enum Statement {
         query: Query,
     },
     CreateView(CreateView),
+    /// `CREATE VIEW`, which has no properties.
+    CreatePlainView(CreateView),
+    /// `DROP VIEW`
+    DropPlainView {
+        name: Arc<str>,
+        if_exists: bool,
+        cascades: bool,
+    },
     /// One row. A statement with several rows is parsed as several of these.
     InsertValues(InsertValues),
     DropSource {
@@ -184,7 +192,7 @@ pub struct CreateSourceAs {
     pub query: Query,
 }
 
-/// `CREATE MATERIALIZED VIEW`
+/// `CREATE MATERIALIZED VIEW` or `CREATE VIEW`
 #[derive(Debug, Clone, PartialEq)]
 pub struct CreateView {
     pub name: Arc<str>,
@@ -231,6 +239,7 @@ pub enum Shown {
     Streams,
     Tables,
     Views,
+    PlainViews,
     Topics,
     /// Includes internal topics.
     AllTopics,

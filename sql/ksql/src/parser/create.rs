@@ -21,13 +21,10 @@ impl Parser<'_> {
         }
         let or_replace = self.take_all(&["OR", "REPLACE"]);
         if self.take_all(&["MATERIALIZED", "VIEW"]) {
-            return self.create_view(or_replace);
+            return self.create_view(or_replace).map(Statement::CreateView);
         }
-        if self.is("VIEW") {
-            return Err(self.invalid(
-                self.token().span,
-                "only materialized views are supported; write CREATE MATERIALIZED VIEW",
-            ));
+        if self.take("VIEW") {
+            return self.create_plain_view(or_replace);
         }
         let is_source = self.take("SOURCE");
         if !or_replace && (is_source || self.take("SINK")) && self.take("CONNECTOR") {

@@ -204,10 +204,11 @@ impl Parser<'_> {
     }
 
     fn show(&mut self) -> Parsed<Statement> {
-        const SIMPLE: [(&[&str], Shown); 14] = [
+        const SIMPLE: [(&[&str], Shown); 15] = [
             (&["STREAMS"], Shown::Streams),
             (&["TABLES"], Shown::Tables),
             (&["MATERIALIZED", "VIEWS"], Shown::Views),
+            (&["VIEWS"], Shown::PlainViews),
             (&["TOPICS"], Shown::Topics),
             (&["ALL", "TOPICS"], Shown::AllTopics),
             (&["QUERIES"], Shown::Queries),
@@ -278,6 +279,9 @@ impl Parser<'_> {
             }
             self.changed_types.insert(Arc::clone(&name), None);
             return Ok(Statement::DropType { name, if_exists });
+        }
+        if self.take("VIEW") {
+            return self.drop_plain_view();
         }
         let is_view = self.take_all(&["MATERIALIZED", "VIEW"]);
         let kind = if is_view { SourceKind::Table } else { self.source_kind()? };

@@ -1,4 +1,4 @@
-//! Parses the statements of materialized views. Their query is standard SQL, so it is only delimited here.
+//! Parses the statements of views. Their query is standard SQL, so it is only delimited here.
 
 use std::time::Duration;
 
@@ -28,8 +28,28 @@ impl Parser<'_> {
         self.source_name().map(Statement::ShowCreate)
     }
 
-    /// Parses the rest of `CREATE MATERIALIZED VIEW`.
-    pub(super) fn create_view(&mut self, or_replace: bool) -> Parsed<Statement> {
+    /// Parses the rest of `CREATE VIEW`.
+    pub(super) fn create_plain_view(&mut self, or_replace: bool) -> Parsed<Statement> {
+        let create = self.create_view(or_replace)?;
+        match create.properties.first() {
+            Some((name, value)) => Err(self.invalid(
+                value.span,
+                format_args!("{name} is not supported; only a materialized view has properties"),
+            )),
+            None => Ok(Statement::CreatePlainView(create)),
+        }
+    }
+
+    /// Parses the rest of `DROP VIEW`.
+    pub(super) fn drop_plain_view(&mut self) -> Parsed<Statement> {
+        let if_exists = self.take_all(&["IF", "EXISTS"]);
+        let name = self.source_name()?;
+        let cascades = !self.take("RESTRICT") && self.take("CASCADE");
+        Ok(Statement::DropPlainView { name, if_exists, cascades })
+    }
+
+    /// Parses what follows the word `VIEW` in `CREATE`.
+    pub(super) fn create_view(&mut self, or_replace: bool) -> Parsed<CreateView> {
         let if_not_exists = self.take_all(&["IF", "NOT", "EXISTS"]);
         let span = self.token().span;
         if or_replace && if_not_exists {
@@ -45,22 +65,13 @@ impl Parser<'_> {
         }
         while !self.is(";") && self.token().kind != TokenKind::End {
             if self.is("EMIT") && (self.is_after(1, "CHANGES") || self.is_after(1, "FINAL")) {
-                return Err(self.invalid(self.token().span, "a materialized view has no EMIT clause; for final results, add WITH (WATERMARK_DELAY='10 SECONDS', EMIT='FINAL')"));
+                return Err(self.invalid(self.token().span, "a view has no EMIT clause; for final results, give a materialized view WITH (WATERMARK_DELAY='10 SECONDS', EMIT='FINAL')"));
             }
             self.advance();
         }
         let query_span = self.span_from(start);
         let query = self.text[start..query_span.end].into();
-        Ok(Statement::CreateView(CreateView {
-            name,
-            span,
-            or_replace,
-            if_not_exists,
-            columns,
-            properties,
-            query,
-            query_span,
-        }))
+        Ok(CreateView { name, span, or_replace, if_not_exists, columns, properties, query, query_span })
     }
 }
 

@@ -39,6 +39,8 @@ pub(crate) fn status_of(statement: &Statement, session: &Session, offset: i64) -
             format!("{} created", if create.kind == SourceKind::Stream { "Stream" } else { "Table" })
         }
         (Statement::CreateView(create), None) => format!("View {} is unchanged.", create.name),
+        (Statement::CreatePlainView(_), _) => "View created".to_owned(),
+        (Statement::DropPlainView { name, .. }, _) => format!("View `{name}` was dropped."),
         (Statement::RefreshTable(name), _) => format!("Table {name} refreshed."),
         (Statement::DropSource { name, .. }, _) => format!("Source `{name}` was dropped."),
         (Statement::AlterSource { kind, name, .. }, _) => {

@@ -23,7 +23,10 @@ use crate::session::{Session, Stage, StartedQuery};
 
 /// Returns the result of `SHOW CREATE`, if the name exists.
 fn show_create(name: &str, session: &Session, text: &str) -> Option<StatementResponse> {
-    let statement = session.definition(name)?.statement();
+    let statement = match session.catalog().plain_view(name) {
+        Some(view) => view.statement.to_string(),
+        None => session.definition(name)?.statement(),
+    };
     let pending = session.newest_query(name).filter(|(_, started)| started.stage() == Some(Stage::Building));
     let pending = pending.map(|(_, started)| format!("{name} is being replaced by: {}", started.text));
     Some(
@@ -63,6 +66,11 @@ impl Describer {
         let failed = |message: String| refused(AnalysisError::new(message));
         match &parsed.statement {
             Statement::Show { .. } => self.listings.show(caller, parsed, session),
+            Statement::Describe { source, is_extended }
+                if let Some(view) = session.catalog().plain_view(source) =>
+            {
+                Ok(StatementResponse::new(text, super::plain_views::describe(view, *is_extended)))
+            }
             Statement::Describe { source, is_extended } => {
                 let found = session.catalog().source(source);
                 let found = found.ok_or_else(|| {

@@ -67,6 +67,7 @@ impl Listings {
             Shown::Properties => Entity::Properties(self.properties(session)),
             Shown::Types => Entity::TypeList(types(session)),
             Shown::Variables => Entity::Variables { variables: variables(session) },
+            Shown::PlainViews => super::plain_views::list(session.catalog()),
             Shown::Views => return self.views.show(caller, session, text),
             Shown::Queries => {
                 let progress = self.rebuilds.rebuild_progress(session, None);

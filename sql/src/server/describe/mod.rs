@@ -8,6 +8,7 @@ pub(super) mod diagnostics;
 pub(super) mod functions;
 pub(super) mod listings;
 pub(super) mod offsets;
+mod plain_views;
 pub(super) mod queries;
 pub(super) mod sources;
 pub(super) mod views;

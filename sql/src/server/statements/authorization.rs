@@ -56,6 +56,11 @@ pub(super) fn authorize_step(
             access.authorize_topics(caller, Operation::Write, [&**name], session)?;
             access.authorize_topics(caller, Operation::Read, read, session)
         }
+        Statement::CreatePlainView(create) => {
+            let views = session.catalog().plain_views_behind([&*create.name]);
+            let read = views.iter().flat_map(|view| &view.reads).map(|name| &**name);
+            access.authorize_topics(caller, Operation::Read, read, session)
+        }
         Statement::CreateConnector { name, .. } | Statement::DropConnector { name, .. } => {
             access.authorize(caller, Operation::Alter, Resource::Connector(name))
         }

@@ -71,6 +71,8 @@ pub(super) fn command_id(statement: &Statement) -> Option<String> {
         Statement::CreateSource(create) => format!("{}/{}/create", word(create.kind), create.name),
         Statement::CreateSourceAs(create) => format!("{}/{}/create", word(create.kind), create.name),
         Statement::CreateView(create) => format!("table/{}/create", create.name),
+        Statement::CreatePlainView(create) => format!("view/{}/create", create.name),
+        Statement::DropPlainView { name, .. } => format!("view/{name}/drop"),
         Statement::RefreshView(name) | Statement::RefreshTable(name) => format!("table/{name}/refresh"),
         Statement::InsertInto { target, .. } => format!("stream/{target}/create"),
         Statement::DropSource { kind, name, .. } => format!("{}/{name}/drop", word(*kind)),
@@ -89,12 +91,17 @@ pub(super) fn command_id(statement: &Statement) -> Option<String> {
 
 /// Returns the response to a statement that `IF EXISTS` or `IF NOT EXISTS` turns into a no-op.
 pub(super) fn no_op_response(parsed: &ParsedStatement, session: &Session) -> Option<StatementResponse> {
-    let is_defined = |name: &str| session.catalog().source(name).is_some();
+    let is_defined =
+        |name: &str| session.catalog().source(name).is_some() || session.catalog().plain_view(name).is_some();
     let (kind, name) = match &parsed.statement {
-        Statement::CreateSource(create) if create.if_not_exists => (create.kind, &create.name),
-        Statement::CreateSourceAs(create) if create.if_not_exists => (create.kind, &create.name),
-        Statement::CreateView(create) if create.if_not_exists => (SourceKind::Table, &create.name),
-        Statement::DropSource { name, if_exists: true, .. } if !is_defined(name) => {
+        Statement::CreateSource(create) if create.if_not_exists => (word(create.kind), &create.name),
+        Statement::CreateSourceAs(create) if create.if_not_exists => (word(create.kind), &create.name),
+        Statement::CreateView(create) if create.if_not_exists => ("table", &create.name),
+        Statement::CreatePlainView(create) if create.if_not_exists => ("view", &create.name),
+        Statement::DropSource { name, if_exists: true, .. }
+        | Statement::DropPlainView { name, if_exists: true, .. }
+            if !is_defined(name) =>
+        {
             let message = format!("Source {} does not exist.", quoted(name));
             let status = CurrentStatus {
                 command_id: command_id(&parsed.statement)?,
@@ -108,7 +115,6 @@ pub(super) fn no_op_response(parsed: &ParsedStatement, session: &Session) -> Opt
     if !is_defined(name) {
         return None;
     }
-    let kind = word(kind);
     let message = format!("Cannot add {kind} {}: A {kind} with the same name already exists.", quoted(name));
     Some(StatementResponse::new(&parsed.text, Entity::Warning(Warning { message })))
 }
@@ -167,6 +173,11 @@ pub(crate) fn command_of(parsed: &ParsedStatement, session: &Session, properties
             command.details.origin = create.origin;
             if is_keyless(&create.name) { command.with_replacement_version() } else { command }
         }
+        Statement::CreatePlainView(create) => {
+            command.details.plain_view = session.catalog().plain_view(&create.name).cloned();
+            command.with_latest_version()
+        }
+        Statement::DropPlainView { .. } => command.with_latest_version(),
         Statement::DropSource { cascades: true, .. } => command.with_replacement_version(),
         Statement::DropSource { is_view: true, .. } => command.of_view(None),
         _ => command,

@@ -7,6 +7,7 @@
 //! a filter or an expression over a view, without EMIT              batch    batch
 //! other standard syntax that ksqlDB's grammar lacks, as `a::INT`   batch    both
 //! in the `postgres` dialect, all but plain columns and lookups      batch    batch
+//! a query over a plain view, without EMIT                          batch    batch
 //! anything else, including typos such as `==`                      ksqlDB   ksqlDB
 //! ```
 //!
@@ -86,10 +87,15 @@ pub(super) fn classify(
 ) -> Result<ClassifiedStatement, RequestError> {
     let parsed = session.parsed(&request.text);
     // A forwarded query is the scan of another server's batch query, or one of its pull queries.
-    if !session.query_settings().dialect.is_ksqldb()
-        && !request.is_forwarded()
-        && !parsed.as_ref().is_ok_and(|(_, statements)| ignores_dialect(statements, session.catalog()))
-        && let Some(classified) = classify_postgres(request, session, batch_enabled)
+    let needs_standard_sql = || match session.query_settings().dialect {
+        Dialect::Postgres => {
+            !parsed.as_ref().is_ok_and(|(_, statements)| ignores_dialect(statements, session.catalog()))
+        }
+        Dialect::Ksqldb => reads_plain_view(request, session),
+    };
+    if !request.is_forwarded()
+        && needs_standard_sql()
+        && let Some(classified) = classify_standard(request, session, batch_enabled)
     {
         return Ok(classified);
     }
@@ -134,8 +140,18 @@ fn ignores_dialect(statements: &[ParsedStatement], catalog: &Catalog) -> bool {
     query.emit.is_some() || source.is_some_and(|source| is_plain_scan(query) || is_lookup(query, source))
 }
 
-/// Classifies a query of the `postgres` dialect. Returns `None` for a text that only ksqlDB's grammar can have.
-fn classify_postgres(
+fn reads_plain_view(request: &Request, session: &Session) -> bool {
+    let catalog = session.catalog();
+    let sources = || {
+        let script = substitute(&request.text, session.variables()).ok()?;
+        Some(StandardQuery::read(&script, session.query_settings()).ok()?.sources)
+    };
+    catalog.plain_views().next().is_some()
+        && sources().is_some_and(|names| names.iter().any(|name| catalog.plain_view(name).is_some()))
+}
+
+/// Classifies a query as standard SQL. Returns `None` for a text that only ksqlDB's grammar can have.
+fn classify_standard(
     request: &Request,
     session: &Session,
     batch_enabled: bool,
@@ -144,7 +160,8 @@ fn classify_postgres(
     if !is_one_query_without_emit(&words(&script)) {
         return None;
     }
-    let parsed = StandardQuery::read(&script, session.query_settings()).map_err(|error| error.to_string());
+    let parsed = StandardQuery::read_in(&script, session.query_settings(), session.catalog())
+        .map_err(|error| error.to_string());
     let kind = match parsed {
         Ok(query) if batch_enabled => QueryKind::Batch(Box::new(BatchStatement { query, ksql_error: None })),
         Ok(_) => QueryKind::Rejected { sources: Vec::new(), message: NEEDS_BATCH.to_owned() },
@@ -153,8 +170,7 @@ fn classify_postgres(
     Some(ClassifiedStatement { kind, text: request.text.as_str().into(), script })
 }
 
-const NEEDS_BATCH: &str =
-    "in the postgres dialect this is a batch query, and tidemill.batch.enabled is false";
+const NEEDS_BATCH: &str = "a query over a plain view, or with expressions in the postgres dialect, is a batch query, and tidemill.batch.enabled is false";
 
 /// Classifies a text for which ksqlDB's parser has reported an error.
 fn classify_unparsed(script: &str, ksql_error: String) -> QueryKind {

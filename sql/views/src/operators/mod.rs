@@ -155,6 +155,7 @@ mod tests {
             nodes: vec![project],
             fields: Vec::new(),
             key: None,
+            plain_views: std::collections::BTreeMap::new(),
         };
         let functions = Functions::new(&UserFunctions::default(), plan.version, Arc::default())?;
         let reporter: Reporter = Arc::new(|_, _| {});

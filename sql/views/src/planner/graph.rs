@@ -348,6 +348,14 @@ impl<'a> Graph<'a> {
             ..self.nodes[*id].clone()
         };
         let nodes: Vec<Node> = needed.iter().map(node).collect();
-        ViewPlan { version: ViewPlan::VERSION, settings, partitions: self.partitions, nodes, fields, key }
+        ViewPlan {
+            version: ViewPlan::VERSION,
+            settings,
+            partitions: self.partitions,
+            nodes,
+            fields,
+            key,
+            plain_views: BTreeMap::new(),
+        }
     }
 }

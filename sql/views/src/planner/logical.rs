@@ -24,13 +24,31 @@ use datafusion::prelude::SessionContext;
 use futures_util::FutureExt as _;
 use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::catalog::Catalog;
-use tidemill_sql_standard::{PlanningBudget, StandardQuery, plan_query, source_columns, source_schema};
+use tidemill_sql_standard::{
+    PlannedQuery, PlanningBudget, StandardQuery, plan_query, source_columns, source_schema,
+};
 
 use super::{hidden_subquery, unsupported};
 use crate::Functions;
 
 /// How often the list of rules is applied. One pass is not enough, because a rule can enable an earlier one.
 const PASSES: usize = 3;
+
+/// Resolves the names and types of a query. `now` is the current time, which a materialized view does not have.
+pub(super) fn resolve(
+    query: StandardQuery,
+    catalog: &Catalog,
+    functions: &Functions,
+    now: Option<i64>,
+) -> Result<PlannedQuery> {
+    let context = SessionContext::new_with_state(functions.state.clone());
+    for source in query.sources.iter().filter_map(|name| catalog.source(name)) {
+        let table = EmptyTable::new(source_schema(&source_columns(source, &query)));
+        context.register_table(TableReference::bare(&*source.name), Arc::new(table))?;
+    }
+    let planned = plan_query(&context, query, catalog, &functions.resources, now).now_or_never();
+    planned.ok_or_else(|| internal_datafusion_err!("planning does no I/O"))?
+}
 
 /// Returns the plan and its result columns.
 pub(super) fn plan(
@@ -39,13 +57,7 @@ pub(super) fn plan(
     functions: &Functions,
     budget: &PlanningBudget,
 ) -> Result<(LogicalPlan, Vec<SelectedColumn>)> {
-    let context = SessionContext::new_with_state(functions.state.clone());
-    for source in query.sources.iter().filter_map(|name| catalog.source(name)) {
-        let table = EmptyTable::new(source_schema(&source_columns(source, &query)));
-        context.register_table(TableReference::bare(&*source.name), Arc::new(table))?;
-    }
-    let planned = plan_query(&context, query, catalog, &functions.resources, None).now_or_never();
-    let planned = planned.ok_or_else(|| internal_datafusion_err!("planning does no I/O"))??;
+    let planned = resolve(query, catalog, functions, None)?;
     let columns = planned.columns.clone();
     let plan = planned.into_plan()?;
     plan.apply_with_subqueries(|node| {

@@ -106,7 +106,8 @@ impl From<DataFusionError> for PlanError {
     }
 }
 
-fn result_fields(mut columns: Vec<SelectedColumn>, names: &[Arc<str>]) -> Result<Vec<Field>> {
+/// Returns the columns of a view, whose first ones may have new names.
+pub(crate) fn result_fields(mut columns: Vec<SelectedColumn>, names: &[Arc<str>]) -> Result<Vec<Field>> {
     if names.len() > columns.len() {
         return plan_err!("the view names {} columns, but its query has {}", names.len(), columns.len());
     }
@@ -147,6 +148,17 @@ pub fn plan_program(
     Ok(Box::new(operators::SingleRun { plan, functions }))
 }
 
+/// Returns the result columns that a query has as a batch query.
+pub(crate) fn query_columns(
+    query: StandardQuery,
+    catalog: &Catalog,
+    functions: &UserFunctions,
+) -> Result<Vec<SelectedColumn>, PlanError> {
+    let functions = Functions::new(functions, ViewPlan::VERSION, Arc::default())?;
+    let any_time = Some(0);
+    Ok(logical::resolve(query, catalog, &functions, any_time)?.columns)
+}
+
 /// Plans a query whose sources exist, and checks that the plan can run.
 pub(crate) fn plan_view(
     query: StandardQuery,
@@ -163,6 +175,11 @@ pub(crate) fn plan_view(
         });
     };
     let settings = query.settings.clone();
+    let plain_views = query
+        .plain_views
+        .iter()
+        .map(|view| (Arc::clone(&view.name), Arc::clone(&view.common_table)))
+        .collect();
     let (logical, columns) = logical::plan(query, catalog, &functions, budget)?;
     let fields = result_fields(columns, &options.column_names)?;
     let (mut graph, mut root) =
@@ -171,6 +188,7 @@ pub(crate) fn plan_view(
         root = graph.finalize(root).map_or_else(|| plan_err!("{FINAL_WITHOUT_TIME}"), Ok)?;
     }
     let mut plan = graph.into_plan(root, fields, settings);
+    plan.plain_views = plain_views;
     plan.version = plan.required_version();
     for id in 0..plan.nodes.len() {
         budget.check()?;

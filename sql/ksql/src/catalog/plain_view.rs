@@ -1,0 +1,21 @@
+//! A view without a stored result. A query that reads it computes it.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tidemill_sql_core::Dialect;
+use tidemill_sql_core::schema::StructField;
+
+/// The result of `CREATE VIEW`. It is stored with its command, so that a replay need not plan it again.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlainView {
+    pub name: Arc<str>,
+    pub dialect: Dialect,
+    /// The statement that created it.
+    pub statement: Arc<str>,
+    /// The entry of a `WITH` clause that computes it, with the columns that it had when it was created.
+    pub common_table: Arc<str>,
+    pub columns: Vec<StructField>,
+    /// The streams, tables and views that its own text names.
+    pub reads: Vec<Arc<str>>,
+}
