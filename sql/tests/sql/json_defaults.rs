@@ -1,6 +1,6 @@
 //! Tests that `JSON_SR` reads an absent property as the default in the writer's schema.
 
-use serde_json::json;
+use serde_json::{Value as Json, json};
 
 use crate::json_schemas::{object, row, typed, write_record};
 use crate::schemas::start;
@@ -368,4 +368,55 @@ fn a_record_whose_defaults_meet_too_many_alternatives_is_skipped_with_a_warning(
     write_record(&fixture, "unions", &schema, &record, "(a ARRAY<STRUCT<n ARRAY<INT>>>)");
     let warnings = fixture.server.warnings("SELECT ARRAY_LENGTH(a) FROM unions;");
     assert!(warnings.contains("takes more than 16000000 comparisons"), "{warnings}");
+}
+
+#[test]
+fn a_recursive_value_has_the_defaults_of_the_outermost_one() {
+    let fixture = start();
+    let node = json!({ "$ref": "#/definitions/node" });
+    let number = |default: i32| json!({ "type": "integer", "default": default });
+    let with = |n: Json, next: Json| object(json!({ "n": n, "next": next }));
+    let or = |other: Json| json!({ "anyOf": [other, node] });
+    let scalar = json!({ "anyOf": [typed("string"), typed("integer")] });
+    let mut overriding = with(json!({ "$ref": "#/definitions/two" }), node.clone());
+    overriding["allOf"] = json!([with(number(1), node.clone())]);
+    let cases = [
+        (json!({ "allOf": [with(number(1), node.clone()), object(json!({ "n": number(2) }))] }), json!("2")),
+        (overriding, json!("2")),
+        (with(json!({ "oneOf": [typed("null"), number(2)] }), node.clone()), json!("2")),
+        (with(number(2), or(json!({ "enum": ["none"] }))), json!("2")),
+        (with(number(2), or(scalar)), json!("2")),
+        (with(number(2), or(object(json!({ "n": number(1) })))), json!("2")),
+        (
+            with(json!({ "anyOf": [typed("integer"), typed("null")], "default": "auto" }), node.clone()),
+            json!(null),
+        ),
+    ];
+    for (index, (definition, expected)) in cases.into_iter().enumerate() {
+        let mut schema = object(json!({ "a": node }));
+        schema["definitions"] = json!({ "node": definition, "two": number(2) });
+        let record = json!({ "a": { "next": { "next": {} } } });
+        let found = row(
+            &fixture,
+            &format!("t{index}"),
+            &schema,
+            &record,
+            "(a STRUCT<n STRING, next STRUCT<n STRING>>)",
+        );
+        assert_eq!(found, json!([{ "N": expected, "NEXT": { "N": expected } }]), "{definition}");
+    }
+}
+
+#[test]
+fn the_search_for_defaults_visits_a_large_map_once() {
+    let fixture = start();
+    let map = |values: Json| json!({ "type": "object", "additionalProperties": values });
+    let item = object(json!({ "qty": typed("integer"), "note": typed("string") }));
+    let items = json!({ "anyOf": [map(item.clone()), map(item), typed("null")] });
+    let schema = object(json!({ "id": { "type": "integer", "default": 1 }, "items": items }));
+    let entries: serde_json::Map<_, _> =
+        (0..5_000).map(|key| (format!("k{key}"), json!({ "qty": 1 }))).collect();
+    let columns = "(id INT, items MAP<STRING, STRUCT<qty INT, note STRING>>)";
+    let found = row(&fixture, "large", &schema, &json!({ "items": entries }), columns);
+    assert_eq!(found[1].as_object().unwrap().len(), 5_000);
 }

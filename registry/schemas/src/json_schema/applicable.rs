@@ -2,20 +2,30 @@
 //!
 //! The search follows the record from its root, so recursion, tuples and `patternProperties` need no special treatment.
 //! The record is assumed to be valid: if all but one alternative of `oneOf` or `anyOf` reject a value, that one applies.
+//! In a union, which has no properties beside its alternatives, the one that declares most of the value's properties does.
 //! `if` and `dependentSchemas` are not evaluated.
 
+use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
+use std::rc::Rc;
 
 use super::{JsonSchema, Subschema};
 use crate::limits::Budget;
 use crate::{InvalidData, Json};
 
+const CHOICES: [&str; 2] = ["oneOf", "anyOf"];
+/// Alternatives that are nested more deeply are taken to accept a value.
+const MAX_NESTED_CHOICES: usize = 4;
+
 /// A value of a record, with the path that leads to it.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 pub struct ValuePath<'a> {
     /// The value.
     pub json: &'a Json,
     step: PathStep<'a>,
+    depth: usize,
+    /// Identifies the value in the cache of a search, once that has visited it.
+    visit: Cell<Option<usize>>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -29,25 +39,35 @@ impl<'a> ValuePath<'a> {
     /// Returns the path of a whole record.
     #[must_use]
     pub fn root(json: &'a Json) -> Self {
-        Self { json, step: PathStep::Root }
+        Self::new(json, PathStep::Root, 0)
+    }
+
+    fn new(json: &'a Json, step: PathStep<'a>, depth: usize) -> Self {
+        Self { json, step, depth, visit: Cell::new(None) }
     }
 
     /// Returns the path of a property of this value.
     #[must_use]
     pub fn property(&'a self, name: &'a str, json: &'a Json) -> Self {
-        Self { json, step: PathStep::Property { object: self, name } }
+        Self::new(json, PathStep::Property { object: self, name }, self.depth + 1)
     }
 
     /// Returns the path of an element of this value.
     #[must_use]
     pub fn element(&'a self, index: usize, json: &'a Json) -> Self {
-        Self { json, step: PathStep::Element { array: self, index } }
+        Self::new(json, PathStep::Element { array: self, index }, self.depth + 1)
+    }
+
+    /// Returns the same path with another value, such as its default.
+    #[must_use]
+    pub fn with_value(&self, json: &'a Json) -> Self {
+        Self::new(json, self.step, self.depth)
     }
 }
 
 /// The subschemas that apply to one value, the most specific first.
-#[derive(Debug, Default)]
-pub struct Applicable<'s>(Vec<Subschema<'s>>);
+#[derive(Debug, Clone, Default)]
+pub struct Applicable<'s>(Rc<[Subschema<'s>]>);
 
 impl<'s> Applicable<'s> {
     /// Returns the names under `properties`. A name can repeat.
@@ -62,6 +82,24 @@ pub struct DefaultSearch<'s> {
     schema: &'s JsonSchema,
     /// The targets of the `$ref`s that were followed, by the address of the referring schema.
     targets: HashMap<*const Json, Option<Subschema<'s>>>,
+    /// The last value that was visited at each depth. A walk thus finds each container once for all its members.
+    visited: HashMap<usize, VisitedValue<'s>>,
+    visit_count: usize,
+}
+
+#[derive(Debug)]
+struct VisitedValue<'s> {
+    visit: usize,
+    applicable: Applicable<'s>,
+}
+
+/// Which of the subschemas in `$ref` and `allOf` comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Precedence {
+    /// The order for the defaults of a value itself.
+    Earlier,
+    /// The order for the properties of an object, where a later subschema overrides its base.
+    Later,
 }
 
 fn members<'a>(json: &'a Json, keyword: &str) -> &'a [(String, Json)] {
@@ -89,10 +127,10 @@ fn allows_type(keywords: &Json, value: &Json) -> bool {
     }
 }
 
-/// Returns false if `type`, `const` or `enum` certainly rejects a value. Containers are not compared.
+/// Returns false if `type`, `const` or `enum` certainly rejects a value. The contents of containers are not compared.
 fn allows_value(keywords: &Json, value: &Json) -> bool {
     let may_equal = |constant: &Json| match value {
-        Json::Array(_) | Json::Object(_) => true,
+        Json::Array(_) | Json::Object(_) => constant.type_name() == value.type_name(),
         Json::Number(_) => constant.as_number::<f64>() == value.as_number::<f64>(),
         _ => constant == value,
     };
@@ -113,7 +151,7 @@ impl<'s> DefaultSearch<'s> {
     /// Starts the search for one record.
     #[must_use]
     pub fn new(schema: &'s JsonSchema) -> Self {
-        Self { schema, targets: HashMap::new() }
+        Self { schema, targets: HashMap::new(), visited: HashMap::new(), visit_count: 0 }
     }
 
     /// Returns the subschemas that apply to a value, or none if the schema has no default to search for.
@@ -128,7 +166,12 @@ impl<'s> DefaultSearch<'s> {
         if !self.schema.has_defaults() {
             return Ok(Applicable::default());
         }
-        let mut pending = match path.step {
+        if let Some(known) =
+            self.visited.get(&path.depth).filter(|known| path.visit.get() == Some(known.visit))
+        {
+            return Ok(known.applicable.clone());
+        }
+        let declarations = match path.step {
             PathStep::Root => vec![self.schema.root()],
             PathStep::Property { object, name } => {
                 let of_object = self.applicable(object, budget)?;
@@ -136,23 +179,42 @@ impl<'s> DefaultSearch<'s> {
             }
             PathStep::Element { array, index } => {
                 let of_array = self.applicable(array, budget)?;
-                of_array.0.into_iter().filter_map(|part| element_schema(part, index)).collect()
+                of_array.0.iter().filter_map(|part| element_schema(*part, index)).collect()
             }
         };
-        let mut applicable = Vec::new();
+        let applicable = Applicable(self.with_alternatives(declarations, path.json, budget)?.into());
+        self.visit_count += 1;
+        path.visit.set(Some(self.visit_count));
+        self.visited
+            .insert(path.depth, VisitedValue { visit: self.visit_count, applicable: applicable.clone() });
+        Ok(applicable)
+    }
+
+    /// Returns the declarations of a value with their certain parts, followed by the alternatives that apply to it.
+    fn with_alternatives(
+        &mut self,
+        mut pending: Vec<Subschema<'s>>,
+        value: &Json,
+        budget: &mut Budget,
+    ) -> Result<Vec<Subschema<'s>>, InvalidData> {
+        let mut applicable: Vec<Subschema<'s>> = Vec::new();
         let mut seen = HashSet::new();
         while !pending.is_empty() {
-            let mut parts = self.with_certain_parts(pending, budget)?;
+            let mut parts =
+                self.with_certain_parts(std::mem::take(&mut pending), Precedence::Later, budget)?;
             parts.retain(|part| seen.insert(std::ptr::from_ref(part.json)));
-            pending = Vec::new();
-            for part in &parts {
-                for keyword in ["oneOf", "anyOf"] {
-                    pending.extend(self.only_alternative(*part, keyword, path.json, budget)?);
+            applicable.extend(&parts);
+            let is_union = applicable.iter().all(|part| part.json.get("properties").is_none());
+            for part in parts {
+                for keyword in CHOICES {
+                    let candidates = self.candidates(part, keyword, value, budget)?;
+                    if is_union || candidates.len() == 1 {
+                        pending.extend(self.best_fit(&candidates, value, budget)?);
+                    }
                 }
             }
-            applicable.extend(parts);
         }
-        Ok(Applicable(applicable))
+        Ok(applicable)
     }
 
     /// Returns the most specific default of a property whose JSON type the property allows.
@@ -166,10 +228,21 @@ impl<'s> DefaultSearch<'s> {
         budget: &mut Budget,
     ) -> Result<Option<&'s Json>, InvalidData> {
         let declarations = self.property_schemas(&object.0, name, budget)?;
-        let parts = self.with_certain_parts(declarations, budget)?;
+        let mut parts = self.with_certain_parts(declarations.clone(), Precedence::Earlier, budget)?;
+        // A type that is only made nullable keeps its default.
+        let is_null = |schema: &Subschema<'_>| schema.json.text("type") == Some("null");
+        for part in parts.clone() {
+            let alternatives = CHOICES.into_iter().flat_map(|keyword| elements(part.json, keyword));
+            let types: Vec<_> =
+                alternatives.map(|json| part.child(json)).filter(|schema| !is_null(schema)).collect();
+            budget.compare(types.len())?;
+            if types.len() == 1 {
+                parts.extend(self.with_certain_parts(types, Precedence::Earlier, budget)?);
+            }
+        }
         for default in parts.iter().filter_map(|part| part.json.get("default")) {
-            budget.compare(parts.len())?;
-            if *default == Json::Null || parts.iter().all(|part| allows_type(part.json, default)) {
+            let has_type = |keywords: &Json| allows_type(keywords, default);
+            if *default == Json::Null || self.passes(declarations.clone(), &has_type, 0, budget)? {
                 return Ok(Some(default));
             }
         }
@@ -201,73 +274,129 @@ impl<'s> DefaultSearch<'s> {
         Ok(found)
     }
 
-    /// Appends the targets of `$ref` and the members of `allOf`, level by level.
+    /// Returns each schema followed by the target of its `$ref` and the members of its `allOf`, depth first.
     fn with_certain_parts(
         &mut self,
-        mut parts: Vec<Subschema<'s>>,
+        mut pending: Vec<Subschema<'s>>,
+        precedence: Precedence,
         budget: &mut Budget,
     ) -> Result<Vec<Subschema<'s>>, InvalidData> {
+        let mut parts = Vec::with_capacity(pending.len());
         let mut expanded = HashSet::new();
-        let mut next = 0;
-        while let Some(&part) = parts.get(next) {
-            next += 1;
+        pending.reverse();
+        while let Some(part) = pending.pop() {
             budget.compare(1)?;
+            parts.push(part);
             let is_leaf = part.json.get("$ref").is_none() && part.json.get("allOf").is_none();
             if is_leaf || !expanded.insert(std::ptr::from_ref(part.json)) {
                 continue;
             }
-            parts.extend(*self.targets.entry(part.json).or_insert_with(|| part.referenced()));
-            parts.extend(elements(part.json, "allOf").iter().map(|json| part.child(json)));
+            let start = pending.len();
+            pending.extend(*self.targets.entry(part.json).or_insert_with(|| part.referenced()));
+            pending.extend(elements(part.json, "allOf").iter().map(|json| part.child(json)));
+            if precedence == Precedence::Earlier {
+                pending[start..].reverse();
+            }
         }
         Ok(parts)
     }
 
-    /// Returns the alternative under a keyword that may accept a value, if there is exactly one.
-    fn only_alternative(
+    /// Returns whether `test` holds for the keywords of all certain parts, and of one alternative in each of their choices.
+    fn passes(
+        &mut self,
+        schemas: Vec<Subschema<'s>>,
+        test: &dyn Fn(&Json) -> bool,
+        depth: usize,
+        budget: &mut Budget,
+    ) -> Result<bool, InvalidData> {
+        for part in self.with_certain_parts(schemas, Precedence::Earlier, budget)? {
+            if !test(part.json) {
+                return Ok(false);
+            }
+            for keyword in CHOICES.into_iter().filter(|_| depth < MAX_NESTED_CHOICES) {
+                let alternatives = elements(part.json, keyword);
+                let mut has_passed = alternatives.is_empty();
+                for json in alternatives {
+                    has_passed =
+                        has_passed || self.passes(vec![part.child(json)], test, depth + 1, budget)?;
+                }
+                if !has_passed {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns the alternatives under a keyword that may accept a value. They are checked by its type and required properties,
+    /// and if several remain, by the types and constants of its own properties.
+    fn candidates(
         &mut self,
         schema: Subschema<'s>,
         keyword: &str,
         value: &Json,
         budget: &mut Budget,
-    ) -> Result<Option<Subschema<'s>>, InvalidData> {
-        let mut only = None;
+    ) -> Result<Vec<Subschema<'s>>, InvalidData> {
+        let is_missing = |name: &Json| {
+            matches!(value, Json::Object(_)) && name.as_str().is_some_and(|name| value.get(name).is_none())
+        };
+        let accepts = |keywords: &Json| {
+            allows_value(keywords, value) && !elements(keywords, "required").iter().any(is_missing)
+        };
+        let mut of_its_type = Vec::new();
         for json in elements(schema.json, keyword) {
-            let alternative = schema.child(json);
-            if self.may_accept(alternative, value, budget)? && only.replace(alternative).is_some() {
-                return Ok(None);
+            if self.passes(vec![schema.child(json)], &accepts, 0, budget)? {
+                of_its_type.push(schema.child(json));
             }
         }
-        Ok(only)
+        if of_its_type.len() <= 1 {
+            return Ok(of_its_type);
+        }
+        let mut candidates = Vec::new();
+        for alternative in of_its_type {
+            if self.accepts_properties(alternative, value, budget)? {
+                candidates.push(alternative);
+            }
+        }
+        Ok(candidates)
     }
 
-    /// Checks the type and the required properties of a value, and the types and constants of its own properties.
-    fn may_accept(
+    fn accepts_properties(
         &mut self,
         schema: Subschema<'s>,
         value: &Json,
         budget: &mut Budget,
     ) -> Result<bool, InvalidData> {
-        let parts = self.with_certain_parts(vec![schema], budget)?;
-        let lacks_property = |name: &Json| {
-            matches!(value, Json::Object(_)) && name.as_str().is_some_and(|name| value.get(name).is_none())
-        };
-        for part in &parts {
-            let required = elements(part.json, "required");
-            budget.compare(required.len())?;
-            if !allows_value(part.json, value) || required.iter().any(lacks_property) {
-                return Ok(false);
-            }
-        }
+        let parts = self.with_certain_parts(vec![schema], Precedence::Later, budget)?;
         for (name, property) in value.members() {
             let declarations = self.property_schemas(&parts, name, budget)?;
-            if !self
-                .with_certain_parts(declarations, budget)?
-                .iter()
-                .all(|part| allows_value(part.json, property))
-            {
+            if !self.passes(declarations, &|keywords| allows_value(keywords, property), 0, budget)? {
                 return Ok(false);
             }
         }
         Ok(true)
+    }
+
+    /// Returns the first of the candidates that declare the most properties of a value.
+    fn best_fit(
+        &mut self,
+        candidates: &[Subschema<'s>],
+        value: &Json,
+        budget: &mut Budget,
+    ) -> Result<Option<Subschema<'s>>, InvalidData> {
+        let mut best = candidates.first().copied();
+        let mut best_count = 0;
+        for candidate in candidates.iter().filter(|_| candidates.len() > 1) {
+            let parts = self.with_certain_parts(vec![*candidate], Precedence::Later, budget)?;
+            let mut count = 0;
+            for (name, _) in value.members() {
+                count += usize::from(!self.property_schemas(&parts, name, budget)?.is_empty());
+            }
+            if count > best_count {
+                best = Some(*candidate);
+                best_count = count;
+            }
+        }
+        Ok(best)
     }
 }

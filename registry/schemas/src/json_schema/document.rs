@@ -83,12 +83,12 @@ impl JsonSchema {
         let options = options.with_base_uri("registry://schema/").with_retriever(References(references));
         let validator = options.build(&root);
         let validator = validator.map_err(|error| InvalidSchema::new(describe(&error)))?;
-        let has_default = |json: &Json| json.get("default").is_some();
+        let has_default = |json: &Json| json.get("default").is_some_and(|default| *default != Json::Null);
         let has_defaults = documents.iter().any(|(_, document)| search(document, &has_default).is_some());
         Ok(Self { documents, validator, has_defaults, patterns: Mutex::default() })
     }
 
-    /// Returns false if neither the schema nor its references have a default.
+    /// Returns false if neither the schema nor its references have a default other than null.
     #[must_use]
     pub fn has_defaults(&self) -> bool {
         self.has_defaults

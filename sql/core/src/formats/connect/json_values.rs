@@ -13,7 +13,7 @@ use tidemill_converters::{
     ranked_branches,
 };
 use tidemill_schemas::Json;
-use tidemill_schemas::json_schema::{Applicable, DefaultSearch, JsonSchema, ValuePath};
+use tidemill_schemas::json_schema::{DefaultSearch, JsonSchema, ValuePath};
 use tidemill_schemas::limits::Budget;
 
 use super::coercion::{Coercion, Rules};
@@ -158,12 +158,11 @@ impl<'s> JsonReader<'s> {
         self.read_declared(path, declared, kind)
     }
 
-    /// Reads the default of a field whose property the object lacks. `applicable` caches the object's subschemas.
+    /// Reads the default of a field whose property the object lacks.
     fn absent_property(
         &mut self,
         object: &DeclaredObject<'_>,
         field: &StructField,
-        applicable: &mut Option<Applicable<'s>>,
     ) -> Result<Value, FormatError> {
         let schema_fields = object.declared.schema.map_or(&[][..], Schema::fields);
         let position = position_of(field, object.fields, schema_fields.iter().map(|known| &*known.name));
@@ -173,15 +172,12 @@ impl<'s> JsonReader<'s> {
         {
             return self.imported_default(&object.path.property(name, &Json::Null), schema, &field.kind);
         }
-        let applicable = match applicable {
-            Some(applicable) => applicable,
-            None => applicable.insert(self.defaults.applicable(object.path, &mut self.budget)?),
-        };
+        let applicable = self.defaults.applicable(object.path, &mut self.budget)?;
         let position = position_of(field, object.fields, applicable.property_names());
         let name = position.and_then(|position| applicable.property_names().nth(position));
         let Some(name) = name else { return Ok(Value::Null) };
         let schema = object.declared.property(name);
-        let default = self.defaults.default_of(applicable, name, &mut self.budget)?;
+        let default = self.defaults.default_of(&applicable, name, &mut self.budget)?;
         let Some(default) =
             default.filter(|default| schema.is_none_or(|schema| has_json_type(default, schema)))
         else {
@@ -202,9 +198,7 @@ impl<'s> JsonReader<'s> {
         let Some(text) = schema.parameters.get(JSON_DEFAULT) else { return Ok(Value::Null) };
         self.budget.spend_text(text)?;
         let json = Json::parse(text.as_bytes()).expect("the import has printed the default");
-        let mut path = *path;
-        path.json = &json;
-        Ok(self.default(&path, std::ptr::from_ref(schema).cast(), Some(schema), kind))
+        Ok(self.default(&path.with_value(&json), std::ptr::from_ref(schema).cast(), Some(schema), kind))
     }
 
     /// Reads a default as if the record had it. It is NULL if it does not fit its type.
@@ -303,7 +297,6 @@ impl<'s> JsonReader<'s> {
         let mut are_read = vec![false; properties.len()];
         let mut place_of_others = None;
         let mut inapplicable = None;
-        let mut applicable = None;
         for (index, field) in fields.iter().enumerate() {
             let in_column =
                 |reason| FormatError::Column { name: field.name.to_string(), reason: Box::new(reason) };
@@ -328,7 +321,7 @@ impl<'s> JsonReader<'s> {
             } else if *field.name == *ADDITIONAL_PROPERTIES {
                 place_of_others = Some(index);
             } else {
-                row[index] = self.absent_property(object, field, &mut applicable).map_err(in_column)?;
+                row[index] = self.absent_property(object, field).map_err(in_column)?;
             }
             if let Some(default) = &mut self.losses.unfit_default {
                 default.field.get_or_insert_with(|| Arc::clone(&field.name));
@@ -340,9 +333,7 @@ impl<'s> JsonReader<'s> {
                 let others: Vec<(String, Json)> = others.cloned().collect();
                 if !others.is_empty() {
                     let others = Json::Object(others);
-                    let mut path = *path;
-                    path.json = &others;
-                    row[index] = self.read(&path, None, &fields[index].kind)?;
+                    row[index] = self.read(&path.with_value(&others), None, &fields[index].kind)?;
                 }
             }
             None => {
