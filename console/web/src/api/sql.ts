@@ -45,6 +45,8 @@ export interface Entity {
   sourceDescriptions?: Source[];
   queries?: Query[];
   functions?: { name: string }[];
+  properties?: { name: string; value: string | null }[];
+  defaultProperties?: string[];
 }
 
 export interface Settings {
@@ -61,6 +63,16 @@ export async function execute(ksql: string, settings?: Settings): Promise<Entity
 export async function sources(): Promise<Source[]> {
   const entities = await Promise.all([execute("DESCRIBE STREAMS;"), execute("DESCRIBE TABLES;")]);
   return entities.flatMap((entity) => entity?.sourceDescriptions ?? []);
+}
+
+export const DIALECT = "tidemill.dialect";
+
+/** Returns the dialect that the editor starts with: the server's if that is set, and none if the server has no dialects. */
+export async function initialDialect(): Promise<string | undefined> {
+  const listed = await execute("SHOW PROPERTIES;");
+  const property = listed?.properties?.find(({ name }) => name === DIALECT);
+  if (!property) return undefined;
+  return listed?.defaultProperties?.includes(DIALECT) ? "postgres" : property.value?.toLowerCase();
 }
 
 export function quoted(name: string): string {

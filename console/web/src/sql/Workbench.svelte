@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { CompletionContext, CompletionResult } from "@codemirror/autocomplete";
   import { SQLDialect, sql } from "@codemirror/lang-sql";
-  import { type Settings, execute, quoted, sources } from "../api/sql";
+  import { DIALECT, type Settings, execute, initialDialect, quoted, sources } from "../api/sql";
   import { Poll, SLOW_MS } from "../poll.svelte";
   import { route } from "../route.svelte";
   import Editor from "../ui/Editor.svelte";
@@ -30,6 +30,8 @@
   );
   let script = $derived(route.parameters.script ?? "");
   let startsAtBeginning = $state(false);
+  /** Undefined until the server has answered, and for a server without dialects. */
+  let dialectName = $state<string>();
   let runs = $state.raw<Run[]>([]);
   let editor = $state<ReturnType<typeof Editor>>();
 
@@ -56,10 +58,18 @@
     return [support, support.language.data.of({ autocomplete })];
   });
 
+  async function loadDialect(): Promise<void> {
+    const initial = await initialDialect().catch(() => undefined);
+    dialectName ??= initial;
+  }
+  void loadDialect();
+
   async function runAll(texts: string[]): Promise<void> {
     runs.forEach((run) => run.stop());
     const settings: Settings = { properties: startsAtBeginning ? { "auto.offset.reset": "earliest" } : {}, variables: {} };
     runs = [];
+    if (!dialectName) await loadDialect();
+    if (dialectName) settings.properties[DIALECT] = dialectName;
     for (const text of texts) {
       const run = new Run(text);
       runs = [run, ...runs];
@@ -98,6 +108,15 @@
       <div class="row bar">
         <button class="primary" disabled={!script.trim()} onclick={submit}>Run</button>
         <span class="muted grow">Ctrl+Enter runs the selection or the whole script.</span>
+        {#if dialectName}
+          <label class="inline">
+            Dialect
+            <select bind:value={dialectName}>
+              <option>postgres</option>
+              <option>ksqldb</option>
+            </select>
+          </label>
+        {/if}
         <label class="inline"><input type="checkbox" bind:checked={startsAtBeginning} />Read streams from the beginning</label>
       </div>
       {#each runs as run (run)}
