@@ -8,7 +8,7 @@
 
 mod definitions;
 mod dependents;
-mod dialects;
+pub(crate) mod dialects;
 #[cfg(test)]
 mod golden_plans;
 mod inference;

@@ -67,6 +67,9 @@ pub const ENUM_PARAMETER: &str = "tidemill.enum";
 /// Debezium's `allowed` ambiguous.
 pub const ENUM_LABELS_PARAMETER: &str = "tidemill.enum.labels";
 
+/// The schema parameter that names the composite type of a column, or of its elements.
+pub const COMPOSITE_PARAMETER: &str = "tidemill.composite";
+
 /// The schema parameter with the number of a column in its table, which stays when the column is renamed.
 pub const COLUMN_NUMBER_PARAMETER: &str = "tidemill.column";
 

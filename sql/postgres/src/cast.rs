@@ -2,6 +2,7 @@
 
 use bigdecimal::{RoundingMode, ToPrimitive};
 use tidemill_sql_core::exact::jsonb::{self, Json};
+use tidemill_sql_core::exact::opaque::{HSTORE, name_of};
 use tidemill_sql_core::exact::timestamp::{self, DAY, micros_of};
 use tidemill_sql_core::exact::{Interval, Numeric, TimeZone, ValueError, parse_text, to_text, type_name};
 use tidemill_sql_core::schema::{ExactType, SqlType};
@@ -9,6 +10,7 @@ use tidemill_sql_core::value::{Rounding, Value};
 
 use crate::call::{integer_value, text_of};
 use crate::coercion::{Category, category, widened};
+use crate::json_text::{json_value, to_json};
 use crate::signature::Outcome;
 
 pub(crate) fn cast(value: &Value, from: &SqlType, to: &SqlType, zone: &TimeZone) -> Outcome {
@@ -30,6 +32,17 @@ pub(crate) fn cast(value: &Value, from: &SqlType, to: &SqlType, zone: &TimeZone)
         }
         (SqlType::Exact(ExactType::Char(_)), SqlType::String) => {
             Ok(Value::text(text_of(value).trim_end_matches(' ')))
+        }
+        // Unlike the output, the cast shows a mask that covers the whole address.
+        (_, SqlType::String) if name_of(from) == Some("inet") && !text_of(value).contains('/') => {
+            Ok(Value::text(format!(
+                "{}/{}",
+                text_of(value),
+                if text_of(value).contains(':') { 128 } else { 32 }
+            )))
+        }
+        (_, &SqlType::JSON | &SqlType::JSONB) if name_of(from) == Some(HSTORE) => {
+            json_value(to_json(value, from, zone)?, to)
         }
         (SqlType::Boolean, _) if category(to) == Category::String => {
             parse_text(if *value == Value::Boolean(true) { "true" } else { "false" }, to, zone)

@@ -3,6 +3,7 @@
 //! ksqlDB's `DECIMAL(p, s)`, `TIME` and `TIMESTAMP` are Postgres's `numeric`, `time` and `timestamp` with a modifier. The
 //! rules apply to the [`widened`] types, and keep a modifier where all values have it.
 
+use tidemill_sql_core::exact::opaque::{CITEXT, HSTORE, MONEY, name_of};
 use tidemill_sql_core::schema::{ExactType, SqlType, StructField};
 
 /// The most digits of a `DECIMAL`.
@@ -77,6 +78,9 @@ pub fn cast_context(from: &SqlType, to: &SqlType) -> Option<CastContext> {
             };
             from.iter().zip(&to).all(is_implicit).then_some(CastContext::Implicit)
         }
+        (_, SqlType::String) if name_of(from) == Some(CITEXT) => Some(CastContext::Implicit),
+        (_, SqlType::NUMERIC) if name_of(from) == Some(MONEY) => Some(CastContext::Explicit),
+        (_, SqlType::JSON | SqlType::JSONB) if name_of(from) == Some(HSTORE) => Some(CastContext::Explicit),
         (SqlType::EXACT_TIME, SqlType::INTERVAL) => Some(CastContext::Implicit),
         _ if from_category == to_category && from_category != Category::Other => {
             Some(if from_rank < to_rank { CastContext::Implicit } else { CastContext::Explicit })
@@ -144,6 +148,9 @@ pub fn common_type(one: &SqlType, other: &SqlType) -> Option<SqlType> {
         }
         // Each of `character` and `text` converts to the other implicitly, so the first is kept.
         (SqlType::Exact(ExactType::Char(_)), SqlType::String) => return Some(SqlType::BPCHAR),
+        (SqlType::String, kind) | (kind, SqlType::String) if name_of(kind) == Some(CITEXT) => {
+            return Some(SqlType::String);
+        }
         _ => {}
     }
     let converts =

@@ -9,8 +9,8 @@ use serde::Deserializer as _;
 use serde::de::{MapAccess, Visitor};
 use serde_json::value::RawValue;
 use tidemill_sql_core::exact::timestamp::{micros_of, timestamp_text};
-use tidemill_sql_core::exact::{TimeZone, ValueError, jsonb, to_text};
-use tidemill_sql_core::formats::debezium::field_name;
+use tidemill_sql_core::exact::{TimeZone, ValueError, jsonb, opaque, to_text};
+use tidemill_sql_core::formats::debezium::{field_name, unquoted_name};
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Value;
 
@@ -105,10 +105,18 @@ pub(crate) fn to_json(value: &Value, kind: &SqlType, zone: &TimeZone) -> Outcome
         (Value::Array(elements), SqlType::Array(element)) => {
             format!("[{}]", joined(&mut elements.iter().map(|value| to_json(value, &element, zone)))?)
         }
-        (Value::Struct(values), SqlType::Struct(fields)) => {
+        (Value::String(json), _) if opaque::name_of(kind) == Some(opaque::HSTORE) => {
+            let members = opaque::hstore_members(json)
+                .unwrap_or_default()
+                .into_iter()
+                .map(|(key, value)| format!("{}: {}", quoted(&key), serde_json::Value::from(value)));
+            format!("{{{}}}", members.collect::<Vec<_>>().join(", "))
+        }
+        (Value::Struct(values), SqlType::Struct(fields)) if !opaque::is_point(&fields) => {
             let members = values.iter().zip(&fields);
             let mut members = members.map(|(value, field)| {
-                Ok(format!("{}:{}", quoted(&field_name(&field.name)), to_json(value, &field.kind, zone)?))
+                let name = unquoted_name(&field.name).map_or_else(|| field_name(&field.name), str::to_owned);
+                Ok(format!("{}:{}", quoted(&name), to_json(value, &field.kind, zone)?))
             });
             format!("{{{}}}", joined(&mut members)?)
         }

@@ -13,6 +13,13 @@ use crate::functions::text::lower_case;
 
 const MAX_COMPILED_BYTES: usize = 2 << 20;
 
+/// The classes of the locale `C.UTF-8`, as members of a bracket expression. The digits of other scripts are letters there,
+/// and a space that prevents a line break is punctuation.
+const ALPHA: &str = r"\p{Alphabetic}[\p{Nd}--0-9]";
+const ALNUM: &str = r"\p{Alphabetic}\p{Nd}";
+const SPACE: &str = r"[\s--[\x85\xA0\x{2007}\x{202F}]]";
+const PRINT: &str = r"[^\p{Cc}\p{Cn}\p{Zl}\p{Zp}]";
+
 /// The span of a match, followed by those of its groups.
 pub(crate) type Groups = Vec<Option<Range<usize>>>;
 
@@ -43,7 +50,11 @@ fn escape(symbols: &mut Symbols<'_>, is_in_brackets: bool) -> Result<String, Str
     let translated = match symbol {
         'd' => "[0-9]",
         'D' => "[^0-9]",
-        's' | 'S' | 'w' | 'W' | 'n' | 'r' | 't' | 'f' | 'v' | 'a' => return Ok(format!("\\{symbol}")),
+        's' => SPACE,
+        'S' => return Ok(format!("[^{SPACE}]")),
+        'w' => return Ok(format!("[{ALNUM}_]")),
+        'W' => return Ok(format!("[^{ALNUM}_]")),
+        'n' | 'r' | 't' | 'f' | 'v' | 'a' => return Ok(format!("\\{symbol}")),
         'b' => "\\x08",
         'B' => "\\\\",
         'e' => "\\x1B",
@@ -79,14 +90,17 @@ fn brackets(symbols: &mut Symbols<'_>, excludes_newline: bool) -> Result<String,
             }
             '[' if symbols.peek().is_some_and(|next| ":.=".contains(*next)) => {
                 match symbols.by_ref().take_while(|symbol| *symbol != ']').collect::<String>().as_str() {
-                    ":alpha:" => "\\p{Alphabetic}".to_owned(),
-                    ":alnum:" => "\\p{Alphabetic}0-9".to_owned(),
+                    ":alpha:" => ALPHA.to_owned(),
+                    ":alnum:" => ALNUM.to_owned(),
                     ":upper:" => "\\p{Uppercase}".to_owned(),
                     ":lower:" => "\\p{Lowercase}".to_owned(),
-                    ":word:" => "\\w".to_owned(),
-                    class @ (":digit:" | ":xdigit:" | ":space:" | ":blank:" | ":punct:" | ":cntrl:"
-                    | ":ascii:") => format!("[{class}]"),
-                    ":print:" => "\\P{Cc}".to_owned(),
+                    ":word:" => format!("{ALNUM}_"),
+                    ":space:" => SPACE.to_owned(),
+                    ":print:" => PRINT.to_owned(),
+                    ":graph:" => format!("[{PRINT}--{SPACE}]"),
+                    ":punct:" => format!("[{PRINT}--[{SPACE}{ALNUM}]]"),
+                    ":cntrl:" => "\\p{Cc}".to_owned(),
+                    class @ (":digit:" | ":xdigit:" | ":blank:" | ":ascii:") => format!("[{class}]"),
                     class => return Err(format!("[{class}] is not supported")),
                 }
             }

@@ -5,12 +5,14 @@
 
 use bigdecimal::BigDecimal;
 use tidemill_sql_core::exact::jsonb::{self, Json};
+use tidemill_sql_core::exact::opaque::{self, CITEXT};
 use tidemill_sql_core::exact::timestamp::micros_of;
 use tidemill_sql_core::exact::{Interval, Numeric, ValueError};
 use tidemill_sql_core::schema::{ExactType, SqlType};
 use tidemill_sql_core::value::Value;
 
 use crate::call::text_of;
+use crate::functions::text::lower_case;
 use crate::signature::Outcome;
 
 /// For what the values of a type need their keys.
@@ -26,6 +28,7 @@ pub enum KeyNeed {
 
 pub fn key_need(kind: &SqlType) -> KeyNeed {
     match kind {
+        _ if opaque::name_of(kind) == Some(CITEXT) => KeyNeed::OrderAndEquality,
         SqlType::Exact(ExactType::Json | ExactType::Opaque(_)) => KeyNeed::NoKey,
         SqlType::Exact(
             ExactType::Numeric | ExactType::Char(None) | ExactType::Jsonb | ExactType::Interval,
@@ -79,6 +82,9 @@ fn write(value: &Value, kind: &SqlType, key: &mut Vec<u8>) -> Outcome<()> {
                 ))
             })?;
             write_integer(position as u64, key);
+        }
+        (Value::String(text), _) if opaque::name_of(kind) == Some(CITEXT) => {
+            write_bytes(text.chars().map(lower_case).collect::<String>().as_bytes(), key)
         }
         (_, SqlType::Exact(ExactType::Json | ExactType::Opaque(_))) => {
             return Err(ValueError::undefined(format!("values of type {kind} cannot be compared")));

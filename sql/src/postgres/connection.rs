@@ -24,6 +24,7 @@ use tidemill_sql_ksql::parser::split_statements;
 use tokio::time::timeout;
 
 use super::error::{Error, LIMIT_EXCEEDED, PROTOCOL_VIOLATION, Result, SYNTAX, UNKNOWN_NAME, UNSUPPORTED};
+use super::parameters::Notation;
 use super::portal::{Formats, Portal};
 use super::session::Session;
 use super::statement::{self, Statement};
@@ -148,7 +149,7 @@ impl Connection {
             self.wire.send(&Backend::EmptyQueryResponse(EmptyQueryResponse::new()))?;
         }
         for text in statements {
-            let statement = Statement::read(text, &[])?;
+            let statement = Statement::read(text, &[], self.session.dialect())?;
             let mut portal = self.start(&statement).await?;
             if statement.returns_rows() {
                 self.wire.send(&portal.description(&Formats::default()))?;
@@ -195,13 +196,14 @@ impl Connection {
             return Err(Error::new(PROTOCOL_VIOLATION, message));
         }
         let formats = Formats(bind.parameter_format_codes);
+        let notation = Notation::of(text, self.session.dialect());
         let values = bind.parameters.iter().zip(types).enumerate();
         let literals = values.map(|(index, (value, oid))| {
-            let literal =
-                parameters::literal(value.as_deref(), *oid, formats.is_binary(index), self.session.dialect());
+            let literal = parameters::literal(value.as_deref(), *oid, formats.is_binary(index), notation);
             literal.ok_or_else(|| parameters::invalid(index, *oid))
         });
-        let statement = Statement::read(text, &literals.collect::<Result<Vec<_>>>()?)?;
+        let statement =
+            Statement::read(text, &literals.collect::<Result<Vec<_>>>()?, self.session.dialect())?;
         self.bound.remove(&bind.portal_name);
         if self.bound.len() >= MAX_PORTALS {
             return Err(Error::new(
@@ -219,9 +221,9 @@ impl Connection {
     /// The columns of a query are found by starting it with placeholder values.
     async fn describe_statement(&mut self, describe: &Describe) -> Result {
         let PreparedStatement { text, types } = self.prepared(describe.name.as_ref())?;
-        let literals: Vec<String> =
-            types.iter().map(|oid| parameters::placeholder(*oid, self.session.dialect())).collect();
-        let statement = Statement::read(text, &literals)?;
+        let notation = Notation::of(text, self.session.dialect());
+        let literals: Vec<String> = types.iter().map(|oid| parameters::placeholder(*oid, notation)).collect();
+        let statement = Statement::read(text, &literals, self.session.dialect())?;
         let types = types.iter().map(|oid| if *oid == 0 { encoding::TEXT } else { *oid }).collect();
         let description = match statement.returns_rows() {
             true => self.start(&statement).await?.description(&Formats::default()),

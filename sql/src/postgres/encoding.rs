@@ -5,9 +5,11 @@
 use bytes::{BufMut, BytesMut};
 use pgwire::messages::data::FieldDescription;
 use tidemill_sql_core::exact::{self, Interval, TimeZone, timestamp, to_text};
+use tidemill_sql_core::formats::debezium::field_name;
 use tidemill_sql_core::formats::response_json;
 use tidemill_sql_core::schema::{ExactType, SqlType};
 use tidemill_sql_core::value::{Value, time_text};
+use tidemill_sql_ksql::analyzer::SelectedColumn;
 
 pub(super) const BOOL: u32 = 16;
 pub(super) const BYTEA: u32 = 17;
@@ -101,21 +103,29 @@ fn exact_oid(kind: &SqlType) -> u32 {
             let element = exact_oid(element);
             ARRAYS.iter().find(|(known, _)| *known == element).map_or(TEXT, |(_, array)| *array)
         }
+        SqlType::Struct(fields) if exact::opaque::is_point(fields) => TEXT,
         SqlType::Struct(_) => RECORD,
         other => postgres_type(other).0,
     }
 }
 
 /// How a session's results are written.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(super) enum Encoding {
     /// The columns have ksqlDB's types.
-    #[default]
     Ksqldb,
     Postgres(TimeZone),
 }
 
 impl Encoding {
+    pub(super) fn column_name(&self, column: &SelectedColumn) -> String {
+        match self {
+            Self::Ksqldb => shown_name(&column.name),
+            Self::Postgres(_) if column.keeps_case => column.name.to_string(),
+            Self::Postgres(_) => field_name(&column.name),
+        }
+    }
+
     pub(super) fn field(&self, name: &str, kind: &SqlType, is_binary: bool) -> FieldDescription {
         let mut field = field(name, kind, is_binary);
         if let Self::Postgres(_) = self {

@@ -6,6 +6,7 @@ use tidemill_sql_core::exact::timestamp::is_finite;
 use tidemill_sql_core::exact::{Interval, TimeZone, to_text};
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Decimal, Value};
+use tidemill_sql_ksql::parser::token_texts;
 
 use super::encoding::{
     self, BOOL, BYTEA, DATE, FLOAT4, FLOAT8, INT2, INT4, INT8, NUMERIC, TIME, TIMESTAMP, TIMESTAMPTZ,
@@ -16,6 +17,32 @@ use super::error::{Error, INVALID_VALUE};
 const STRINGS: [u32; 7] = [0, 19, encoding::TEXT, encoding::JSON, 705, 1042, 1043];
 /// More digits of base 10,000 than a `DECIMAL` can have.
 const MAX_NUMERIC_DIGITS: i32 = 40;
+
+/// The literals that the grammar of a statement takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Notation {
+    Ksqldb,
+    /// That of `INSERT .. VALUES` in the `postgres` dialect: ksqlDB's, or a string where that would lose digits.
+    Inserted,
+    Postgres,
+}
+
+impl Notation {
+    /// ksqlDB's statements keep their grammar in the `postgres` dialect.
+    pub(super) fn of(text: &str, dialect: Dialect) -> Self {
+        let upper: Vec<String> =
+            token_texts(text).iter().map(|(_, token)| token.to_ascii_uppercase()).collect();
+        let words: Vec<&str> = upper.iter().map(String::as_str).collect();
+        let is_push = words.windows(2).any(|pair| matches!(pair, ["EMIT", "CHANGES" | "FINAL"]));
+        let is_view = words.iter().take(6).any(|word| *word == "VIEW");
+        match words[..] {
+            _ if dialect.is_ksqldb() || is_push => Self::Ksqldb,
+            ["INSERT", ..] if words.contains(&"VALUES") => Self::Inserted,
+            ["INSERT" | "CREATE", ..] if !is_view => Self::Ksqldb,
+            _ => Self::Postgres,
+        }
+    }
+}
 
 pub(super) fn invalid(index: usize, oid: u32) -> Error {
     Error::new(
@@ -69,7 +96,10 @@ fn exact_text(bytes: &[u8], oid: u32) -> Option<String> {
             let micros = long(bytes)?;
             let micros =
                 if is_finite(micros) { micros.checked_add(encoding::EPOCH_MS * 1_000)? } else { micros };
-            output(Value::Bigint(micros), SqlType::TIMESTAMPTZ)
+            output(
+                Value::Bigint(micros),
+                if oid == TIMESTAMP { SqlType::EXACT_TIMESTAMP } else { SqlType::TIMESTAMPTZ },
+            )
         }
         encoding::INTERVAL => {
             let interval = Interval {
@@ -86,22 +116,22 @@ fn exact_text(bytes: &[u8], oid: u32) -> Option<String> {
 }
 
 /// Returns a literal of a type, for planning a statement whose parameters are not known yet.
-pub(super) fn placeholder(oid: u32, dialect: Dialect) -> String {
-    if !dialect.is_ksqldb() {
-        return literal(None, oid, false, dialect).unwrap_or_default();
+pub(super) fn placeholder(oid: u32, notation: Notation) -> String {
+    if notation == Notation::Postgres {
+        return literal(None, oid, false, notation).unwrap_or_default();
     }
-    let zeros = |count: usize| literal(Some(&[0; 8][..count]), oid, true, dialect);
+    let zeros = |count: usize| literal(Some(&[0; 8][..count]), oid, true, notation);
     let typed = [1, 2, 4, 8].into_iter().filter(|_| !STRINGS.contains(&oid)).find_map(zeros);
     typed.unwrap_or_else(|| quoted("0"))
 }
 
 /// Returns `None` if the value is invalid or its type is not supported.
-pub(super) fn literal(value: Option<&[u8]>, oid: u32, is_binary: bool, dialect: Dialect) -> Option<String> {
-    let exact = cast_name(oid).filter(|_| !dialect.is_ksqldb());
+pub(super) fn literal(value: Option<&[u8]>, oid: u32, is_binary: bool, notation: Notation) -> Option<String> {
+    let exact = cast_name(oid).filter(|_| notation == Notation::Postgres);
     let Some(bytes) = value else {
         return Some(exact.map_or_else(|| "NULL".to_owned(), |kind| format!("CAST(NULL AS {kind})")));
     };
-    let decode = if dialect.is_ksqldb() { binary_to_text } else { exact_text };
+    let decode = if notation == Notation::Ksqldb { binary_to_text } else { exact_text };
     let text = if is_binary { decode(bytes, oid)? } else { String::from_utf8(bytes.to_vec()).ok()? };
     let cast = |text: &str, kind: &str| format!("CAST({} AS {kind})", quoted(text));
     // An integer stays a plain constant, so that a lookup is still recognized.
@@ -115,7 +145,11 @@ pub(super) fn literal(value: Option<&[u8]>, oid: u32, is_binary: bool, dialect: 
             _ => return None,
         },
         INT2 | INT4 | INT8 => text.parse::<i64>().ok()?.to_string(),
+        NUMERIC if notation == Notation::Inserted && text.parse::<Decimal>().is_err() => quoted(&text),
         NUMERIC => text.parse::<Decimal>().ok()?.to_string(),
+        TIME | TIMESTAMP | TIMESTAMPTZ if notation == Notation::Inserted => {
+            quoted(&text.replacen(' ', "T", 1))
+        }
         FLOAT4 | FLOAT8 => cast(&text, "DOUBLE"),
         BYTEA => format!("TO_BYTES({}, 'hex')", quoted(text.strip_prefix("\\x")?)),
         DATE => cast(&text, "DATE"),
@@ -187,16 +221,16 @@ mod tests {
             "99999999999999999999999999999999999999",
         ] {
             let bytes = encoding::binary(&Value::Decimal(text.parse().unwrap()), &SqlType::String).unwrap();
-            assert_eq!(literal(Some(&bytes), NUMERIC, true, Dialect::Ksqldb).as_deref(), Some(text));
+            assert_eq!(literal(Some(&bytes), NUMERIC, true, Notation::Ksqldb).as_deref(), Some(text));
         }
     }
 
     #[test]
     fn a_parameter_cannot_change_the_statement() {
         let attack: &[u8] = b"1'; DROP TABLE t; --";
-        assert_eq!(literal(Some(attack), 0, false, Dialect::Ksqldb).unwrap(), "'1''; DROP TABLE t; --'");
+        assert_eq!(literal(Some(attack), 0, false, Notation::Ksqldb).unwrap(), "'1''; DROP TABLE t; --'");
         for oid in [BOOL, INT4, NUMERIC, BYTEA] {
-            assert_eq!(literal(Some(attack), oid, false, Dialect::Ksqldb), None);
+            assert_eq!(literal(Some(attack), oid, false, Notation::Ksqldb), None);
         }
     }
 }

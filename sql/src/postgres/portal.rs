@@ -20,6 +20,7 @@ use super::encoding::{self, Encoding};
 use super::error::{Error, INVALID_VALUE, Result, warning};
 use super::wire::Wire;
 use crate::server::{Request, ResponseEnd, RowStream, Rows};
+use crate::session::Session;
 
 const ROWS_PER_FLUSH: usize = 100;
 /// How often a query that waits for rows is checked for new warnings.
@@ -52,7 +53,8 @@ struct Query {
 pub(super) struct Portal {
     names: Vec<String>,
     kinds: Vec<SqlType>,
-    encoding: Encoding,
+    /// That of each column. A listing has none.
+    encodings: Vec<Encoding>,
     listed: VecDeque<Row>,
     query: Option<Query>,
     /// The command tag of a statement without rows.
@@ -80,31 +82,42 @@ impl Portal {
         }
     }
 
-    pub(super) fn of_query(stream: RowStream, request: &Request, encoding: Encoding) -> Self {
+    /// A `STRUCT` of ksqlDB is JSON in both dialects, because a record would lose the names of its fields.
+    pub(super) fn of_query(
+        stream: RowStream,
+        request: &Request,
+        encoding: &Encoding,
+        session: &Session,
+    ) -> Self {
         let is_push = stream.end == ResponseEnd::FinalMessage;
         let marks_deletes = is_push && stream.is_table;
         let shown =
             |kind: &SqlType| if let Encoding::Ksqldb = encoding { kind.in_ksqldb() } else { kind.clone() };
         let arriving = stream.columns.iter().map(|column| column.kind.clone()).collect();
-        let columns =
-            stream.columns.iter().map(|column| (encoding::shown_name(&column.name), shown(&column.kind)));
-        let (names, kinds) =
+        let columns = stream.columns.iter().map(|column| (encoding.column_name(column), shown(&column.kind)));
+        let (names, kinds): (_, Vec<SqlType>) =
             columns.chain(marks_deletes.then(|| (DELETED.to_owned(), SqlType::Boolean))).unzip();
         let tallies = [&request.tally, &request.inherited].map(Arc::clone);
+        let of_column =
+            |kind| if session.is_ksqldb_struct(kind) { Encoding::Ksqldb } else { encoding.clone() };
         Self {
             names,
+            encodings: kinds.iter().map(of_column).collect(),
             kinds,
-            encoding,
             query: Some(Query { rows: Rows::of(stream), is_push, marks_deletes, kinds: arriving, tallies }),
             ..Self::default()
         }
+    }
+
+    fn encoding(&self, column: usize) -> &Encoding {
+        self.encodings.get(column).unwrap_or(&Encoding::Ksqldb)
     }
 
     pub(super) fn description(&self, formats: &Formats) -> Backend {
         let columns = self.names.iter().zip(&self.kinds).enumerate();
         Backend::RowDescription(RowDescription::new(
             columns
-                .map(|(index, (name, kind))| self.encoding.field(name, kind, formats.is_binary(index)))
+                .map(|(index, (name, kind))| self.encoding(index).field(name, kind, formats.is_binary(index)))
                 .collect(),
         ))
     }
@@ -200,9 +213,9 @@ impl Portal {
         let mut data = BytesMut::new();
         for (index, (value, kind)) in row.iter().zip(&self.kinds).enumerate() {
             let bytes = if formats.is_binary(index) {
-                self.encoding.binary(value, kind)
+                self.encoding(index).binary(value, kind)
             } else {
-                self.encoding.text(value, kind).map(String::into_bytes)
+                self.encoding(index).text(value, kind).map(String::into_bytes)
             };
             encoding::put_cell(&mut data, bytes);
         }
@@ -214,10 +227,9 @@ impl Portal {
         let escaped = |text: String| {
             text.replace('\\', "\\\\").replace('\t', "\\t").replace('\n', "\\n").replace('\r', "\\r")
         };
-        let cells = row
-            .iter()
-            .zip(&self.kinds)
-            .map(|(value, kind)| self.encoding.text(value, kind).map_or_else(|| "\\N".to_owned(), escaped));
+        let cells = row.iter().zip(&self.kinds).enumerate().map(|(index, (value, kind))| {
+            self.encoding(index).text(value, kind).map_or_else(|| "\\N".to_owned(), escaped)
+        });
         Backend::CopyData(CopyData::new((cells.collect::<Vec<_>>().join("\t") + "\n").into()))
     }
 }

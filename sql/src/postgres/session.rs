@@ -107,11 +107,16 @@ impl Session {
         Ok(())
     }
 
+    /// Returns the first dialect that is set: by the connection, for the port, or for the server.
     pub(super) fn dialect(&self) -> Dialect {
         let instance = &self.server.instance;
-        let own = self.properties.get(Dialect::PROPERTY).map(|name| Dialect::named(name));
-        own.or(instance.context.config.postgres_dialect)
-            .unwrap_or_else(|| Dialect::of(instance.commands.current().properties()))
+        let named = |properties: &BTreeMap<String, String>| {
+            properties.get(Dialect::PROPERTY).map(|name| Dialect::named(name))
+        };
+        named(&self.properties)
+            .or(instance.context.config.postgres_dialect)
+            .or_else(|| named(instance.commands.current().properties()))
+            .unwrap_or(Dialect::Postgres)
     }
 
     /// Returns the name of the time zone that is in effect.
@@ -147,10 +152,9 @@ impl Session {
 
     async fn request(&self, text: &str) -> Result<Request> {
         let mut properties = self.properties.clone();
-        if let Some(dialect) = self.server.instance.context.config.postgres_dialect {
-            properties.entry(Dialect::PROPERTY.to_owned()).or_insert_with(|| dialect.name().to_owned());
-        }
-        if !self.dialect().is_ksqldb() {
+        let dialect = self.dialect();
+        properties.insert(Dialect::PROPERTY.to_owned(), dialect.name().to_owned());
+        if !dialect.is_ksqldb() {
             properties.insert(Dialect::TIME_ZONE.to_owned(), self.zone_name());
         }
         Ok(Request { caller: self.caller().await?, text: text.to_owned(), properties, ..Request::default() })
@@ -242,7 +246,9 @@ impl Session {
             blocking(move || instance.queries.query(&request)).await?
         };
         match output {
-            QueryOutput::Rows(stream) => Ok(Portal::of_query(*stream, &request, encoding)),
+            QueryOutput::Rows(stream) => {
+                Ok(Portal::of_query(*stream, &request, &encoding, &self.server.instance.commands.current()))
+            }
             QueryOutput::Lines(_) => Err(Error::new(INTERNAL, "the statement is not a query")),
         }
     }

@@ -49,13 +49,14 @@ fn unquoted(token: &str) -> String {
 
 impl Statement {
     /// Reads one statement. `parameters` has the literals for `$1`, `$2`, ...
-    pub(super) fn read(text: &str, parameters: &[String]) -> Result<Self> {
+    pub(super) fn read(text: &str, parameters: &[String], dialect: Dialect) -> Result<Self> {
         let tokens: Vec<(usize, &str)> =
             token_texts(text).into_iter().filter(|(_, token)| *token != ";").collect();
         let upper: Vec<String> = tokens.iter().map(|(_, token)| token.to_ascii_uppercase()).collect();
         let words: Vec<&str> = upper.iter().map(String::as_str).collect();
         let rewritten = |tokens| {
-            rewrite(text, tokens, parameters, !words.iter().take(3).any(|word| *word == "CONNECTOR"))
+            let folds_names = !words.iter().take(3).any(|word| *word == "CONNECTOR");
+            rewrite(text, tokens, parameters, folds_names.then_some(dialect))
         };
         let value = |index: usize| unquoted(tokens[index].1);
         let unsupported = |message: &str| Err(Error::new(UNSUPPORTED, message));
@@ -84,13 +85,7 @@ impl Statement {
             ["SHOW", name] if let Some(name) = super::session::setting_name(name) => Self::ShowSetting(name),
             ["SHOW" | "LIST" | "DESCRIBE" | "EXPLAIN", ..] => Self::Listing(rewritten(&tokens)?),
             ["SELECT", "VERSION" | "CURRENT_SCHEMA", "(", ")"] => Self::Catalog(text.to_owned()),
-            ["SELECT" | "WITH", ..]
-                if words
-                    .windows(2)
-                    .any(|pair| matches!(pair, ["PG_CATALOG" | "INFORMATION_SCHEMA", "."])) =>
-            {
-                Self::Catalog(text.to_owned())
-            }
+            ["SELECT" | "WITH", ..] if words.windows(3).any(names_catalog) => Self::Catalog(text.to_owned()),
             [first, ..] if begins_query(first) => Self::Query(rewritten(&tokens)?),
             ["COPY", "(", _, .., ")", "TO", "STDOUT"] => Self::Copy(rewritten(&tokens[2..tokens.len() - 3])?),
             ["COPY", ..] => {
@@ -113,6 +108,14 @@ impl Statement {
     /// Returns whether the result has a row description. Such a statement has no effects.
     pub(super) fn returns_rows(&self) -> bool {
         matches!(self, Self::ShowSetting(_) | Self::Catalog(_) | Self::Query(_) | Self::Listing(_))
+    }
+}
+
+/// Returns whether three tokens name an object of the catalog, as opposed to an ordinary function, operator or type.
+fn names_catalog(words: &[&str]) -> bool {
+    match words {
+        ["PG_CATALOG", ".", name] => name.starts_with("PG_") || ["VERSION", "CURRENT_SCHEMA"].contains(name),
+        _ => matches!(words, ["INFORMATION_SCHEMA", ".", _]),
     }
 }
 
@@ -147,28 +150,38 @@ pub(super) fn parameter_count(text: &str) -> usize {
     token_texts(text).windows(2).filter_map(parameter).max().unwrap_or(0).into()
 }
 
-/// Joins `tokens` with the text between them, so that errors keep their positions.
-fn rewrite(text: &str, tokens: &[(usize, &str)], parameters: &[String], folds_names: bool) -> Result<String> {
+/// Joins `tokens` with the text between them, so that errors keep their positions. With a `dialect`, `"name"` becomes the
+/// catalog's `NAME`. In the `postgres` dialect it gets backquotes, because `"NAME"` keeps its case there.
+fn rewrite(
+    text: &str,
+    tokens: &[(usize, &str)],
+    parameters: &[String],
+    dialect: Option<Dialect>,
+) -> Result<String> {
     let is_folded = |name: &&str| {
         name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_')
     };
+    let is_postgres = dialect == Some(Dialect::Postgres);
+    let quote = if is_postgres { '`' } else { '"' };
     let mut result = String::new();
     let mut copied = tokens[0].0;
     let mut rest = tokens;
+    let mut previous = String::new();
+    // After a `WITH` clause, the schema tells a table from a query of the same name.
+    let mut keeps_schemas = false;
     while let [(start, token), ..] = rest {
         result.push_str(&text[copied..*start]);
         let name = token
             .strip_prefix('"')
             .and_then(|name| name.strip_suffix('"'))
-            .filter(|_| folds_names)
+            .filter(|_| dialect.is_some())
             .filter(is_folded);
-        let follows_keyword = ["FROM", "JOIN", "INTO", "VIEW", "TABLE", "STREAM", "EXISTS"].contains(
-            &tokens[..tokens.len() - rest.len()]
-                .last()
-                .map_or("", |last| last.1)
-                .to_ascii_uppercase()
-                .as_str(),
-        );
+        keeps_schemas |= is_postgres
+            && previous == "WITH"
+            && rest.get(1).is_some_and(|(_, next)| next.eq_ignore_ascii_case("AS") || *next == "(");
+        let follows_keyword =
+            ["FROM", "JOIN", "INTO", "VIEW", "TABLE", "STREAM", "EXISTS"].contains(&&*previous);
+        previous = token.to_ascii_uppercase();
         let (replacement, count) = match (parameter(rest), rest.get(1)) {
             (Some(number), _) => {
                 let literal = usize::from(number).checked_sub(1).and_then(|index| parameters.get(index));
@@ -182,12 +195,12 @@ fn rewrite(text: &str, tokens: &[(usize, &str)], parameters: &[String], folds_na
                     2,
                 )
             }
-            (_, Some((_, ".")))
-                if follows_keyword && name.unwrap_or(token).eq_ignore_ascii_case("public") =>
-            {
-                (" ".repeat(token.len() + 1), 2)
+            (_, Some((_, "."))) if name.unwrap_or(token).eq_ignore_ascii_case("public") => {
+                let is_removed = follows_keyword && !keeps_schemas;
+                (format!("{:>1$}", if is_removed { "" } else { "PUBLIC." }, token.len() + 1), 2)
             }
-            _ => (if name.is_some() { token.to_ascii_uppercase() } else { (*token).to_owned() }, 1),
+            _ if let Some(name) = name => (format!("{quote}{}{quote}", name.to_ascii_uppercase()), 1),
+            _ => ((*token).to_owned(), 1),
         };
         result.push_str(&replacement);
         if result.len() > MAX_BODY_BYTES {
@@ -211,6 +224,7 @@ mod tests {
         let read = Statement::read(
             r#"SELECT 1-$1, '$1 "a"', "a", "Ab", `a` FROM public.t -- $2"#,
             &["-5".to_owned()],
+            Dialect::Ksqldb,
         )
         .unwrap();
         assert_eq!(
@@ -223,7 +237,7 @@ mod tests {
     fn the_keys_of_a_connector_keep_their_case() {
         let text = r#"CREATE SINK CONNECTOR c WITH ("topics"='a');"#;
         assert_eq!(
-            Statement::read(text, &[]).unwrap(),
+            Statement::read(text, &[], Dialect::Postgres).unwrap(),
             Statement::Command { text: text.to_owned(), tag: "CREATE SINK CONNECTOR".to_owned() }
         );
     }

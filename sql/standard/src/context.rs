@@ -26,8 +26,8 @@ use super::source_table::source_columns;
 use super::statement::StandardQuery;
 use super::user_functions::UserFunctions;
 use super::{
-    bounded, checked_sum, expression_growth, intervals, join_aliases, ksql_aggregates, postgres,
-    released_results, set_operations, syntax_pass, time_windows,
+    bounded, checked_negation, checked_sum, expression_growth, intervals, join_aliases, ksql_aggregates,
+    postgres, released_results, set_operations, syntax_pass, time_windows,
 };
 
 /// Returns a session without tables. `budget` limits its physical planning.
@@ -139,7 +139,9 @@ fn result_columns(fields: &Fields) -> Result<Vec<SelectedColumn>> {
         return plan_err!("the query selects no columns");
     }
     let column = |field: &FieldRef| match sql_type(field.data_type()) {
-        Some(kind) => Ok(SelectedColumn { name: field.name().as_str().into(), kind, key: None }),
+        Some(kind) => {
+            Ok(SelectedColumn { name: field.name().as_str().into(), kind, key: None, keeps_case: false })
+        }
         None => plan_err!("result column {} has the unsupported type {}", field.name(), field.data_type()),
     };
     fields.iter().map(column).collect()
@@ -185,5 +187,5 @@ async fn ksqldb_plan(
     merged.check_plan(&plan)?;
     let plan = set_operations::count_duplicates(plan)?;
     expression_growth::check(&plan)?;
-    intervals::compare_by_length(plan)
+    intervals::compare_by_length(checked_negation::check_negations(plan, resources)?)
 }

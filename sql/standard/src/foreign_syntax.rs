@@ -11,6 +11,8 @@ const JSON_AGGREGATE: &str =
 const JSON_OBJECT: &str =
     "use STRUCT(name := value, ..), and TO_JSON_STRING for text, or SET 'tidemill.dialect' = 'postgres'";
 
+const FRAME_EXCLUSION: &str = "subtract the excluded rows from an aggregate of the whole frame";
+
 /// The first tokens of each construct, and its alternative.
 const CONSTRUCTS: [(&str, &str); 10] = [
     ("CUMULATE (", "use TUMBLE with a running total, as in SUM(..) OVER (ORDER BY WINDOW_START)"),
@@ -34,6 +36,21 @@ const POSTGRES_CONSTRUCTS: [(&str, &str); 5] = [
     ("JSONB_BUILD_OBJECT (", JSON_OBJECT),
 ];
 
+/// Postgres's syntax that its dialect lacks.
+const UNPARSED_CONSTRUCTS: [(&str, &str); 11] = [
+    ("BETWEEN SYMMETRIC", "use BETWEEN least(a, b) AND greatest(a, b)"),
+    ("EXCLUDE CURRENT ROW", FRAME_EXCLUSION),
+    ("EXCLUDE GROUP", FRAME_EXCLUSION),
+    ("EXCLUDE TIES", FRAME_EXCLUSION),
+    ("EXCLUDE NO OTHERS", "omit it, because it is the default"),
+    ("FROM ONLY", "a captured table has only its own rows, so omit ONLY"),
+    ("JOIN ONLY", "a captured table has only its own rows, so omit ONLY"),
+    ("GROUP BY DISTINCT", "list the distinct grouping sets"),
+    ("ROWS FROM (", "put the functions in the select list of a subquery"),
+    ("ANY ( VALUES", "use IN, or an array"),
+    ("VARIADIC", "list the arguments"),
+];
+
 /// Returns a message that starts with the position of `span`.
 pub(super) fn at(span: Span, message: &str) -> String {
     format!("line {}:{}: {message}", span.start.line, span.start.column)
@@ -52,7 +69,7 @@ pub(super) fn starts_with(tokens: &[TokenWithSpan], construct: &str) -> bool {
 
 /// Checks tokens that contain no white space.
 pub(super) fn check(tokens: &[TokenWithSpan], dialect: Dialect) -> Result<(), String> {
-    let missing = POSTGRES_CONSTRUCTS.iter().filter(|_| dialect.is_ksqldb());
+    let missing = if dialect.is_ksqldb() { POSTGRES_CONSTRUCTS.iter() } else { UNPARSED_CONSTRUCTS.iter() };
     let problem = |start: usize| {
         let (construct, advice) = CONSTRUCTS
             .iter()

@@ -35,6 +35,7 @@
 )]
 
 mod bounded;
+mod checked_negation;
 mod checked_sum;
 mod columns;
 mod context;

@@ -20,7 +20,7 @@ use super::inlined_size::InlinedSize;
 use super::ksql_aggregates::needs_order;
 use super::ksql_syntax::KsqlSyntax;
 use super::pitfalls::Pitfalls;
-use super::postgres::{Grammar, with_postgres_tokens};
+use super::postgres::{Grammar, UnicodeTables, with_postgres_tokens};
 use super::postgres_syntax::PostgresSyntax;
 use super::shared::{TemplateTable, Templates, with_templates};
 use super::size_check::SizeCheck;
@@ -149,6 +149,9 @@ impl StandardQuery {
         for pass in checks.into_iter().chain(rewrites.into_iter().filter(|_| dialect.is_ksqldb())) {
             apply(pass, &mut query).map_err(ParseError::Invalid)?;
         }
+        if !dialect.is_ksqldb() {
+            apply(&mut UnicodeTables, &mut query).map_err(ParseError::Invalid)?;
+        }
         // DataFusion lists the functions in `FROM` too, which only the `postgres` dialect has.
         let tables = (!dialect.is_ksqldb()).then(|| table_names(&mut query));
         let statement = Statement::Statement(Box::new(ast::Statement::Query(query)));
@@ -156,7 +159,9 @@ impl StandardQuery {
         let (named, _) = named.map_err(|error| ParseError::Invalid(error.message().into_owned()))?;
         let mut sources: Vec<String> = named.iter().map(TableReference::table).map(str::to_owned).collect();
         if let Some(tables) = tables {
-            sources.retain(|name| tables.contains(name));
+            // A table can occur with and without its schema.
+            let mut seen = BTreeSet::new();
+            sources.retain(|name| tables.contains(name) && seen.insert(name.clone()));
         }
         Ok(Self { statement, templates, sources, plain_views: Vec::new(), provenance, is_ordered, settings })
     }

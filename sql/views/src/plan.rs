@@ -50,7 +50,7 @@ impl ViewPlan {
         if self.has_temporal_join() || !self.plain_views.is_empty() {
             Self::VERSION
         } else if self.settings.dialect.is_ksqldb()
-            && !expressions.any(|scalar| scalar.calls(&interval_length))
+            && !expressions.any(|scalar| scalar.calls(&interval_length) || scalar.calls_postgres())
         {
             Self::KSQLDB_VERSION
         } else {

@@ -149,6 +149,12 @@ impl Scalar {
         called == function || arguments.iter().any(|argument| argument.calls(function))
     }
 
+    /// Returns whether it has a function from the allow list of the `postgres` dialect.
+    pub(crate) fn calls_postgres(&self) -> bool {
+        let Self::Call(called, arguments) = self else { return false };
+        matches!(called, Function::Postgres(_)) || arguments.iter().any(Self::calls_postgres)
+    }
+
     fn leaves(&self) -> Vec<&Self> {
         match self {
             Self::Call(_, arguments) => arguments.iter().flat_map(Self::leaves).collect(),

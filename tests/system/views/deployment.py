@@ -69,10 +69,15 @@ class SqlServer(Server):
 
 
 class Deployment(ServerGroup):
-    """A broker, SQL servers with default settings, and a producer whose partitioner is not the Java client's."""
+    """A broker, SQL servers, and a producer whose partitioner is not the Java client's.
 
-    def __init__(self, servers=1, options=(), stored=None, has_registry=False):
+    `dialect` is that of the Postgres port; None keeps its default. All other settings have theirs.
+    """
+
+    def __init__(self, servers=1, options=(), stored=None, has_registry=False, dialect="ksqldb"):
         super().__init__("views")
+        if dialect:
+            options = [*options, f"-Xtidemill.postgres.dialect={dialect}"]
         if stored:
             output_of("tar", "-xzf", stored, "-C", self.directory)
         # Each view has a consumer group, whose first rebalance would take 3 s.

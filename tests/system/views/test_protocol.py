@@ -6,6 +6,7 @@ import socket
 import struct
 import threading
 import unittest
+import uuid
 from decimal import Decimal
 
 import psycopg
@@ -28,29 +29,57 @@ VALUES = {
     "TIME": datetime.time(1, 2, 3, 450_000),
     "TIMESTAMP": datetime.datetime.fromisoformat("1969-12-31T23:59:59.120"),
 }
+EXACT_VALUES = {
+    "SMALLINT": -7,
+    "REAL": 1.5,
+    "NUMERIC": Decimal("1" + "0" * 45 + ".250"),
+    "UUID": uuid.UUID(int=7),
+    "INTERVAL": datetime.timedelta(days=3, microseconds=1),
+    "TIME WITHOUT TIME ZONE": datetime.time(1, 2, 3, 456_001),
+    "TIMESTAMP WITHOUT TIME ZONE": datetime.datetime.fromisoformat("2026-03-01T10:00:00.123456"),
+    "TIMESTAMPTZ": datetime.datetime.fromisoformat("2026-03-01T10:00:00.123456+02:00"),
+}
 
 
 class Protocol(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.sql = cls.enterClassContext(Deployment()).sql
+        cls.sql = cls.enterClassContext(Deployment(dialect=None)).sql
         cls.sql.execute("CREATE TABLE items (id INT PRIMARY KEY, price DECIMAL(8, 2)) WITH (KAFKA_TOPIC='items', FORMAT='JSON', PARTITIONS=2)")
 
     def psql(self, *commands):
         return output_of(psql(), "-XAt", "-vON_ERROR_STOP=1", "-h127.0.0.1", f"-p{self.sql.port}", *(f"-c{command}" for command in commands))
 
-    def test_values_survive_as_text_and_binary_parameters_and_results(self):
-        columns = ", ".join(f"c{number} {kind}" for number, kind in enumerate(VALUES))
-        self.sql.execute(f"CREATE TABLE typed (id INT PRIMARY KEY, {columns}) WITH (KAFKA_TOPIC='typed', FORMAT='JSON', PARTITIONS=1)")
-        self.sql.execute("CREATE MATERIALIZED VIEW copied AS SELECT * FROM typed")
-        rows = [(0, *VALUES.values()), (1, *VALUES.values()), (2, *[None] * len(VALUES))]
+    def check_round_trips(self, table, values):
+        columns = ", ".join(f"c{number} {kind}" for number, kind in enumerate(values))
+        self.sql.execute(f"CREATE TABLE {table} (id INT PRIMARY KEY, {columns}) WITH (KAFKA_TOPIC='{table}', FORMAT='JSON', PARTITIONS=1)")
+        self.sql.execute(f"CREATE MATERIALIZED VIEW {table}_copy AS SELECT * FROM {table}")
+        rows = [(0, *values.values()), (1, *values.values()), (2, *[None] * len(values))]
         for row, placeholder in zip(rows, ["%t", "%b", "%s"], strict=True):
-            self.sql.execute(f"INSERT INTO typed VALUES ({', '.join([placeholder] * len(row))})", row)
-        eventually(lambda: require(len(self.sql.execute("SELECT * FROM copied").fetchall()) == 3, "rows are missing"))
+            self.sql.execute(f"INSERT INTO {table} VALUES ({', '.join([placeholder] * len(row))})", row)
+        eventually(lambda: require(len(self.sql.execute(f"SELECT * FROM {table}_copy").fetchall()) == 3, "rows are missing"))
         for binary in [False, True]:
             for row in rows:
-                found = self.sql.connection.execute('SELECT * FROM public."copied" WHERE id = %s', row[:1], binary=binary, prepare=True)
+                found = self.sql.connection.execute(f'SELECT * FROM public."{table}_copy" WHERE id = %s', row[:1], binary=binary, prepare=True)
                 self.assertEqual(found.fetchall(), [row])
+
+    def test_values_survive_as_text_and_binary_parameters_and_results(self):
+        self.check_round_trips("typed", VALUES)
+        with self.sql.connect() as connection:
+            connection.execute("SET 'auto.offset.reset' = 'earliest'")
+            pushed = connection.execute("SELECT c0 FROM typed WHERE c0 = %s AND c2 = %s EMIT CHANGES LIMIT 1", [True, VALUES["DOUBLE"]])
+            self.assertEqual(pushed.fetchall(), [(True, False)])
+
+    def test_exact_values_survive_as_parameters_and_results(self):
+        self.check_round_trips("exact", EXACT_VALUES)
+
+    def test_inserted_times_are_cut_to_the_digits_of_their_columns(self):
+        self.sql.execute("CREATE STREAM coarse (a TIMESTAMP, b TIMESTAMP, c TIME) WITH (KAFKA_TOPIC='coarse', FORMAT='JSON', PARTITIONS=1)")
+        times = [EXACT_VALUES[kind] for kind in ("TIMESTAMP WITHOUT TIME ZONE", "TIMESTAMPTZ", "TIME WITHOUT TIME ZONE")]
+        for placeholder in ["%t", "%b"]:
+            self.sql.execute(f"INSERT INTO coarse VALUES ({placeholder}, {placeholder}, {placeholder})", times)
+        found = self.sql.execute("SELECT a::text, b::text, c::text FROM coarse").fetchall()
+        self.assertEqual(found, [("2026-03-01 10:00:00.123", "2026-03-01 08:00:00.123", "01:02:03.456")] * 2)
 
     def test_a_view_is_followed_until_the_client_cancels(self):
         self.sql.execute("CREATE MATERIALIZED VIEW cheap AS SELECT id, price FROM items WHERE price < 5")
@@ -66,6 +95,12 @@ class Protocol(unittest.TestCase):
             self.assertEqual(connection.execute("SELECT 1").fetchall(), [(1,)])
         copied = self.psql("SET 'auto.offset.reset' = 'earliest'", "COPY (SELECT id, price FROM cheap EMIT CHANGES LIMIT 2) TO STDOUT")
         self.assertEqual(copied, "SET\n1\t2.50\tf\n\\N\t\\N\tt\n")
+
+    def test_a_struct_is_json_and_a_row_is_a_record(self):
+        self.sql.execute("CREATE STREAM places (spot STRUCT<city STRING>) WITH (KAFKA_TOPIC='places', FORMAT='JSON', PARTITIONS=1)")
+        self.sql.execute("INSERT INTO places VALUES (STRUCT(city := 'Oslo'))")
+        found = self.sql.execute("SELECT spot, ARRAY[spot], (1, spot->city) FROM places").fetchall()
+        self.assertEqual(found, [({"CITY": "Oslo"}, [{"CITY": "Oslo"}], ("1", "Oslo"))])
 
     def test_psql_creates_and_describes_a_view(self):
         self.assertEqual(self.psql("CREATE MATERIALIZED VIEW total AS SELECT COUNT(*) AS n FROM items"), "CREATE MATERIALIZED VIEW\n")
@@ -109,7 +144,8 @@ class Secured(unittest.TestCase):
         self.assertRaisesRegex(psycopg.OperationalError, "authentication failed", connect, password="wrong")
         with connect() as connection:
             connection.execute("CREATE STREAM secrets (v INT) WITH (KAFKA_TOPIC='secrets', FORMAT='JSON', PARTITIONS=1)")
-            self.assertEqual(connection.execute("SELECT * FROM secrets").fetchall(), [])
+            connection.execute("CREATE VIEW shown AS SELECT * FROM secrets")
+            self.assertEqual(connection.execute("SELECT * FROM shown").fetchall(), [])
         admin("user", "set", "guest", "--password-stdin", stdin="guest-secret\n")
         guest = {"user": "guest", "password": "guest-secret"}
         self.assertRaisesRegex(psycopg.OperationalError, "guest", connect, **guest)
@@ -122,5 +158,5 @@ class Secured(unittest.TestCase):
                 return require(False, error)
 
         with eventually(log_in) as connection:
-            for statement in ["SELECT * FROM secrets", "CREATE MATERIALIZED VIEW leak AS SELECT * FROM secrets"]:
+            for statement in ["SELECT * FROM secrets", "SELECT * FROM shown", *(f"CREATE {kind} leak AS SELECT * FROM shown" for kind in ["VIEW", "MATERIALIZED VIEW"])]:
                 self.assertRaises(psycopg.errors.InsufficientPrivilege, connection.execute, statement)

@@ -1,8 +1,8 @@
 //! The values of the [exact types](crate::schema::ExactType), and Postgres's text form of all types.
 //!
 //! `numeric`, `interval` (with `interval_input`), `timestamp` (with `time_input` and `time_zone`) and `jsonb` implement
-//! one type each. `text` (with `array_text`) selects their input and output functions by type, and `conversion` converts
-//! values for ksqlDB's functions and for topics. The rules are those of chapter 8 of the Postgres 15 manual.
+//! one type each. `text` (with `array_text` and `opaque`) selects their input and output functions by type, and `conversion`
+//! converts values for ksqlDB's functions and for topics. The rules are those of chapter 8 of the Postgres 15 manual.
 
 mod array_text;
 mod conversion;
@@ -11,6 +11,7 @@ mod interval;
 mod interval_input;
 pub mod jsonb;
 mod numeric;
+pub mod opaque;
 mod text;
 mod time_input;
 mod time_zone;

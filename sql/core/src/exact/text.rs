@@ -4,7 +4,7 @@ use std::fmt::LowerExp;
 
 use super::array_text::{array_elements, array_text, record_text};
 use super::timestamp::{self, clock_text, date_text, micros_of, timestamp_text};
-use super::{Interval, IntervalUnit, Numeric, TimeZone, ValueError, jsonb};
+use super::{Interval, IntervalUnit, Numeric, TimeZone, ValueError, jsonb, opaque};
 use crate::formats::response_json;
 use crate::schema::{ExactType, SqlType};
 use crate::value::Value;
@@ -53,6 +53,7 @@ pub fn to_text(value: &Value, kind: &SqlType, zone: &TimeZone) -> Option<String>
             number.with_scale(*scale, crate::value::Rounding::Unnecessary).unwrap_or(*number).to_string()
         }
         (Value::Decimal(number), _) => number.to_string(),
+        (Value::String(text), SqlType::Exact(ExactType::Opaque(name))) => opaque::output(name, text, zone),
         (Value::String(text), _) => text.to_string(),
         (_, &SqlType::INTERVAL) => Interval::of(value)?.to_string(),
         (Value::Bytes(bytes), _) => format!("\\x{}", hex::encode(bytes)),
@@ -67,7 +68,8 @@ pub fn to_text(value: &Value, kind: &SqlType, zone: &TimeZone) -> Option<String>
             array_text(texts, matches!(**element, SqlType::Array(_)))
         }
         (Value::Struct(values), SqlType::Struct(fields)) => {
-            record_text(values.iter().zip(fields).map(|(value, field)| to_text(value, &field.kind, zone)))
+            let texts = values.iter().zip(fields).map(|(value, field)| to_text(value, &field.kind, zone));
+            record_text(texts.take(if opaque::is_point(fields) { 2 } else { fields.len() }))
         }
         (Value::Array(_) | Value::Map(_) | Value::Struct(_), _) => response_json(value, kind),
     })

@@ -100,6 +100,9 @@ pub(super) fn change_event_schema(exact: &ExactType) -> Schema {
                 [("scale", Schema::new(SchemaKind::Int32)), ("value", Schema::new(SchemaKind::Bytes))];
             named(Schema::of_fields(fields).kind, LogicalType::VariableDecimal)
         }
+        ExactType::Opaque(name) if **name == *exact::opaque::HSTORE => {
+            named(SchemaKind::String, LogicalType::Json)
+        }
         ExactType::Char(_) | ExactType::Enum(_) | ExactType::Opaque(_) => Schema::new(SchemaKind::String),
         ExactType::Uuid => named(SchemaKind::String, LogicalType::Uuid),
         ExactType::Json | ExactType::Jsonb => named(SchemaKind::String, LogicalType::Json),

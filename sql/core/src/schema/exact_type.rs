@@ -39,7 +39,7 @@ pub enum ExactType {
     Time,
     Timestamp,
     Timestamptz,
-    /// A captured type without operators, such as `citext` or `inet`. Comparing it as text would give other results.
+    /// Another captured type, such as `inet` or `money`. Comparing it as text would give other results.
     Opaque(Arc<str>),
 }
 

@@ -34,6 +34,8 @@ pub struct SelectedColumn {
     pub kind: SqlType,
     /// The key part that this column copies unchanged, if any. Such a column has a value even in a tombstone.
     pub key: Option<KeyPart>,
+    /// Whether the query has quoted the name in upper case, so that Postgres's clients get it unchanged.
+    pub keeps_case: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,6 +111,7 @@ pub fn transient_query(query: &Query, catalog: &Catalog) -> Result<TransientQuer
         name: Arc::clone(&column.name),
         kind: column.kind.clone(),
         key,
+        keeps_case: false,
     });
     let columns: Vec<SelectedColumn> = columns.collect();
     check_names(&columns, &spans)?;

@@ -11,11 +11,12 @@ use crate::ast::ArithmeticOperator;
 use crate::functions::{EvaluationError, Outcome};
 
 const OVERFLOW: &str = "the result is out of range for BIGINT";
+const INTEGER_OVERFLOW: &str = "the result is out of range for INTEGER";
 
 impl EvaluationError {
     /// Returns whether this is the report that `Scope::with_overflow_reports` asks for.
     pub fn is_overflow(&self) -> bool {
-        self.0 == OVERFLOW
+        [OVERFLOW, INTEGER_OVERFLOW].contains(&&*self.0)
     }
 }
 
@@ -65,6 +66,20 @@ pub(super) fn binary(
         }
         if is_in_lambda { Err(failed("NULL operand in arithmetic inside a lambda")) } else { Ok(Value::Null) }
     }))
+}
+
+/// Makes a call of `ABS` report that the smallest integer has wrapped around.
+pub(super) fn with_checked_magnitude(call: Compiled) -> Compiled {
+    let Some(kind @ (SqlType::Integer | SqlType::Bigint)) = call.kind.clone() else { return call };
+    Compiled::new(kind, move |frame: &Frame<'_>| {
+        let magnitude = (call.evaluate)(frame)?;
+        match magnitude {
+            Value::Integer(i32::MIN) => (frame.failures)(&failed(INTEGER_OVERFLOW)),
+            Value::Bigint(i64::MIN) => (frame.failures)(&failed(OVERFLOW)),
+            _ => {}
+        }
+        Ok(magnitude)
+    })
 }
 
 /// Concatenates two strings; NULL if either is NULL.

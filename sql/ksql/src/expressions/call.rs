@@ -8,6 +8,7 @@ use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Value;
 
 use super::aggregate::unknown_function;
+use super::arithmetic::with_checked_magnitude;
 use super::cast::caster;
 use super::compile::compile_part;
 use super::decimal_type::common_decimal;
@@ -41,7 +42,8 @@ pub(super) fn call(
     let values = values.into_iter().zip(&types.arguments);
     let values = values.filter_map(|(value, kind)| Some(converted(value?, kind)));
     let values = values.collect::<Result<Vec<Compiled>, _>>()?;
-    Ok(evaluated(overload, types, values, lambdas))
+    let call = evaluated(overload, types, values, lambdas);
+    Ok(if function.name == "ABS" && scope.reports_overflow { with_checked_magnitude(call) } else { call })
 }
 
 /// Compiles an argument; returns `None` for a lambda.

@@ -34,6 +34,10 @@ pub const FIELD: &str = "$field";
 pub const ARRAY: &str = "$array";
 pub const SUBSCRIPT: &str = "$subscript";
 pub const SLICE: &str = "$slice";
+/// Applies the length of `varchar(n)[]`.
+pub const CUT_ELEMENTS: &str = "$cut_elements";
+/// Takes a JSON object and a key, and returns the member as JSON or text, or as an array of either.
+pub const MEMBER: &str = "$member";
 /// Numbers the elements of the longest of some arrays.
 pub const ORDINALS: &str = "$ordinals";
 /// Takes a value, an array, an operator, and whether it is `ALL` rather than `ANY`.
@@ -71,6 +75,16 @@ pub(crate) const FUNCTIONS: &[Definition] = &[
             super::text::slice(call.elements(0).iter().cloned(), call.integer(1), Some(count))?.collect(),
         ))
     }),
+    strict("$cut_elements(text[], int4) text[]", |call| {
+        let cut = |element: &Value| match element {
+            Value::String(text) => {
+                Value::text(text.chars().take(call.integer(1) as usize).collect::<String>())
+            }
+            null => null.clone(),
+        };
+        Ok(Value::array(call.elements(0).iter().map(cut).collect()))
+    }),
+    strict("$member(any, text) any", member),
     nullable("$ordinals(any...) int8[]", |call| {
         let longest = call.values.iter().map(|array| array.elements().len()).max().unwrap_or(0);
         Ok(Value::array((1..).take(longest).map(Value::Bigint).collect()))
@@ -145,6 +159,30 @@ fn subscript(call: &Call<'_>) -> Outcome {
         }
     };
     Ok(found.unwrap_or(Value::Null))
+}
+
+fn member(call: &Call<'_>) -> Outcome {
+    let json = call.text(0).trim_ascii();
+    if !json.starts_with('{') {
+        return Err(ValueError::undefined("only a JSON object can be converted to a record"));
+    }
+    let converted = |json: &str, kind: &SqlType| match json {
+        "null" => Value::Null,
+        _ if *kind == SqlType::JSON => Value::text(json),
+        _ => json_text::as_text(json),
+    };
+    match (json_text::member(json, call.text(1)).unwrap_or("null"), call.result()) {
+        ("null", _) => Ok(Value::Null),
+        (json, SqlType::Array(kind)) => match json_text::elements(json) {
+            Some(elements) => {
+                Ok(Value::array(elements.into_iter().map(|json| converted(json, kind)).collect()))
+            }
+            None => {
+                Err(ValueError::undefined(format!("the member \"{}\" is not a JSON array", call.text(1))))
+            }
+        },
+        (json, kind) => Ok(converted(json, kind)),
+    }
 }
 
 /// One comparison that is true decides `ANY`, and one that is false decides `ALL`. Otherwise a NULL makes the result NULL.

@@ -9,20 +9,20 @@ use crate::json_text::{position, quoted};
 use crate::signature::{Definition, Outcome, strict};
 
 pub(super) const FUNCTIONS: &[Definition] = &[
-    strict("@>(jsonb, jsonb) bool", |call| {
+    strict("@> or jsonb_contains(jsonb, jsonb) bool", |call| {
         Ok(Value::Boolean(contains_at_top(&argument(call, 0)?, &argument(call, 1)?)))
     }),
-    strict("<@(jsonb, jsonb) bool", |call| {
+    strict("<@ or jsonb_contained(jsonb, jsonb) bool", |call| {
         Ok(Value::Boolean(contains_at_top(&argument(call, 1)?, &argument(call, 0)?)))
     }),
     strict("? or jsonb_exists(jsonb, text) bool", |call| {
         Ok(Value::Boolean(has_key(&argument(call, 0)?, call.text(1))))
     }),
-    strict("?| or ?&(jsonb, text[]) bool", |call| {
+    strict("?| or ?& or jsonb_exists_any or jsonb_exists_all(jsonb, text[]) bool", |call| {
         let json = argument(call, 0)?;
         let mut found =
             call.elements(1).iter().filter(|key| !key.is_null()).map(|key| has_key(&json, text_of(key)));
-        Ok(Value::Boolean(if call.name() == "?|" {
+        Ok(Value::Boolean(if ["?|", "jsonb_exists_any"].contains(&call.name()) {
             found.any(|is_found| is_found)
         } else {
             found.all(|is_found| is_found)

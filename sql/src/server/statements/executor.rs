@@ -69,11 +69,11 @@ impl StatementExecutor {
             .with_client(request.client_token.clone());
         let mut properties = self.commands.properties(&request.properties);
         let server_wide = self.commands.current();
+        let mut warnings = request.warnings.clone();
         let (text, statements) = self
             .inference
-            .parsed(&request.text, &session, server_wide.properties(), &request.caller)
+            .parsed(request, &session, server_wide.properties(), &mut warnings)
             .map_err(|error| error.with_hint(session.view_hint(&request.text)))?;
-        let mut warnings = request.warnings.clone();
         let mut steps = Vec::with_capacity(statements.len());
         for parsed in statements {
             match &parsed.statement {

@@ -22,8 +22,9 @@ use super::settings;
 use crate::server::access::Caller;
 use crate::server::context::ServerContext;
 use crate::server::range_reader::RangeReader;
-use crate::server::request::RequestError;
+use crate::server::request::{Request, RequestError};
 use crate::server::shapes::{is_denial, newest_records, redeclared};
+use crate::session::dialects::folding_notice;
 use crate::session::{CommandDetails, Session, declaration, property};
 
 const POLL: Duration = Duration::from_millis(100);
@@ -96,11 +97,13 @@ impl ColumnInference {
     /// schema.
     pub(crate) fn parsed(
         &self,
-        script: &str,
+        request: &Request,
         session: &Session,
         server_wide: &Properties,
-        caller: &Caller,
+        warnings: &mut Vec<String>,
     ) -> Result<(String, Vec<ParsedStatement>), RequestError> {
+        let script = request.text.as_str();
+        let caller = &request.caller;
         let parse = |text: &str| session.parsed(text).map_err(|error| RequestError::statement(error, text));
         let (mut text, mut statements) = parse(script)?;
         for parsed in &statements {
@@ -118,7 +121,11 @@ impl ColumnInference {
                 message: format!("Cannot infer columns from topic '{topic}': {reason}"),
                 text: parsed.text.to_string(),
             })?;
-            let shape = shape.in_dialect(Dialect::of(session.properties()));
+            let dialect = Dialect::of(session.properties());
+            let shape = shape.in_dialect(dialect);
+            if !dialect.is_ksqldb() {
+                warnings.extend(folding_notice(shape.upper_case_names.iter().map(String::as_str)));
+            }
             declaration(&mut text, create, &shape.columns, &debezium::write_column_types(&shape.types));
         }
         if text.len() > length {

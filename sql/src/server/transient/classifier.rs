@@ -27,7 +27,7 @@ use tidemill_sql_ksql::parser::{ParsedStatement, substitute};
 use tidemill_sql_standard::{ParseError, QuerySettings, StandardQuery};
 
 use super::analysis::analyze;
-use super::lookups::{is_lookup, is_plain_scan, keeps_column_order};
+use super::lookups::{has_postgres_columns, is_lookup, is_plain_scan};
 use crate::server::request::{Request, RequestError};
 use crate::session::Session;
 
@@ -132,11 +132,11 @@ pub(super) fn classify(
 
 /// Returns whether statements in ksqlDB's grammar have the same result in both dialects.
 fn ignores_dialect(statements: &[ParsedStatement], catalog: &Catalog) -> bool {
-    let [ParsedStatement { statement: Statement::Query(query), .. }] = statements else {
+    let [ParsedStatement { statement: Statement::Query(query), text, .. }] = statements else {
         return true;
     };
     let source = catalog.source(&query.from.name);
-    let source = source.filter(|source| keeps_column_order(query, source, Dialect::Postgres));
+    let source = source.filter(|source| has_postgres_columns(query, source, text));
     query.emit.is_some() || source.is_some_and(|source| is_plain_scan(query) || is_lookup(query, source))
 }
 

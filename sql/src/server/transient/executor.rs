@@ -14,7 +14,7 @@ use tidemill_sql_ksql::expressions::AnalysisError;
 use super::analysis::analyze;
 use super::batch::BatchQueries;
 use super::classifier::{ClassifiedStatement, QueryKind, classify};
-use super::lookups::{MAX_TEXT_BYTES, is_lookup, is_plain_scan, keeps_column_order};
+use super::lookups::{MAX_TEXT_BYTES, has_postgres_columns, is_lookup, is_plain_scan};
 use super::open_queries::OpenQueries;
 use super::open_queries::{OpenQuery, QueryOutput, ResponseEnd, RowStream};
 use super::print::print_topic;
@@ -49,8 +49,8 @@ impl QueryExecutor {
         let [parsed] = &statements[..] else { return None };
         let Statement::Query(query) = &parsed.statement else { return None };
         let source = session.catalog().source(&query.from.name)?;
-        if !is_lookup(query, source) || !keeps_column_order(query, source, Dialect::of(session.properties()))
-        {
+        let is_ksqldb = Dialect::of(session.properties()).is_ksqldb();
+        if !is_lookup(query, source) || !(is_ksqldb || has_postgres_columns(query, source, &parsed.text)) {
             return None;
         }
         if let Err(refused) =

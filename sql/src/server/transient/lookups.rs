@@ -8,10 +8,14 @@
 //! SELECT * or columns FROM table WHERE key = constant;     if the row, or the whole table, is on this server
 //! ```
 
-use tidemill_sql_core::Dialect;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tidemill_sql_core::formats::debezium::unquoted_name;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_ksql::ast::{ComparisonOperator, ExpressionKind, Query, SelectItem, SourceKind};
 use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::parser::token_texts;
 
 use super::classifier::joins_or_groups;
 
@@ -31,10 +35,30 @@ fn is_plain(item: &SelectItem) -> bool {
     }
 }
 
-/// Returns whether a pull query has its columns in the order of a dialect. Its `*` starts with the key.
-pub(super) fn keeps_column_order(query: &Query, source: &Source, dialect: Dialect) -> bool {
-    let has_star = query.select.iter().any(|item| matches!(item, SelectItem::All { .. }));
-    dialect.is_ksqldb() || !has_star || source.column_order.is_empty()
+/// Returns whether a pull query of plain columns has the columns that Postgres would return.
+///
+/// ksqlDB's `*` starts with the key. Its names must be distinct and are resolved and folded in another way, and it takes
+/// the operators `ISNULL` and `NOTNULL` for aliases.
+pub(super) fn has_postgres_columns(query: &Query, source: &Source, text: &str) -> bool {
+    let mut names = BTreeSet::new();
+    let is_alike = |item: &SelectItem| match item {
+        SelectItem::All { .. } => query.select.len() == 1 && source.column_order.is_empty(),
+        SelectItem::Expression { expression, alias } => match &expression.kind {
+            ExpressionKind::Column { name, .. } => {
+                let result = alias.as_ref().unwrap_or(name);
+                source.schema.find(name).is_some()
+                    && result.is_ascii()
+                    && !["ISNULL", "NOTNULL"].contains(&&**result)
+                    && names.insert(Arc::clone(result))
+            }
+            _ => false,
+        },
+        SelectItem::AllFields(_) => false,
+    };
+    let keeps_case = |token: &str| unquoted_name(token).is_some();
+    let has_kept_case =
+        text.contains('"') && token_texts(text).into_iter().any(|(_, token)| keeps_case(token));
+    !has_kept_case && query.select.iter().all(is_alike)
 }
 
 /// Returns whether a query selects plain columns of a table's row by its whole key.

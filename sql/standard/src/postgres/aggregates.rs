@@ -23,7 +23,7 @@ use super::binder::{Binder, Bound, error, unsupported};
 use super::calls::{argument_list, no_overload};
 use super::expressions::one_dimensional;
 use super::query::SortKey;
-use super::scope::{Clause, Deferred};
+use super::scope::{Clause, Deferred, UnorderedList};
 use super::typed::{Typed, array_of};
 use super::windows::Window;
 use crate::columns::arrow_type;
@@ -204,7 +204,7 @@ impl<'a> Binder<'a> {
                 self.finished(name, value, SqlType::Double, clauses)
             }
             ("array_agg", [kind]) => {
-                one_dimensional(kind.clone()).and_then(|_| self.collect(arguments.remove(0), clauses))
+                one_dimensional(kind.clone()).and_then(|_| self.listed(arguments.remove(0), clauses))
             }
             ("json_agg", [_]) => self.finished(name, arguments.remove(0), SqlType::JSON, clauses),
             ("jsonb_agg", [_]) => self.finished(name, arguments.remove(0), SqlType::JSONB, clauses),
@@ -313,12 +313,7 @@ impl<'a> Binder<'a> {
                 kind,
             );
         }
-        let order = if clauses.order.is_empty() {
-            self.level().input_order.clone()
-        } else {
-            self.sort_exprs(&clauses.order)?
-        };
-        let call = self.native_call("array_agg", vec![value.expr], order, clauses);
+        let call = self.native_call("array_agg", vec![value.expr], self.sort_exprs(&clauses.order)?, clauses);
         let values = self.deferred("array_agg", call, kind.clone());
         if clauses.window.is_none() {
             return Ok(values);
@@ -328,6 +323,17 @@ impl<'a> Binder<'a> {
         Ok(Typed::new(when(count.expr.gt(lit(0)), values.expr).end()?, kind))
     }
 
+    /// As [`Self::collect`], for a result that shows the order of the values.
+    pub(super) fn listed(&mut self, element: Typed, clauses: &Clauses) -> Bound<Typed> {
+        let values = self.collect(element.clone(), clauses)?;
+        let lists = &mut self.level().unordered_lists;
+        let is_unordered = clauses.order.is_empty() && !clauses.is_distinct && clauses.window.is_none();
+        if is_unordered && lists.iter().all(|known| known.result != values.expr) {
+            lists.push(UnorderedList { element, result: values.expr.clone() });
+        }
+        Ok(values)
+    }
+
     pub(super) fn finished(
         &mut self,
         name: &str,
@@ -335,7 +341,8 @@ impl<'a> Binder<'a> {
         result: SqlType,
         clauses: &Clauses,
     ) -> Bound<Typed> {
-        let values = self.collect(value, clauses)?;
+        let values =
+            if name.ends_with("_agg") { self.listed(value, clauses) } else { self.collect(value, clauses) }?;
         self.call(internal::FINISH, vec![values, Typed::text(name)], result)
     }
 

@@ -19,7 +19,9 @@ use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::catalog::Catalog;
 
 use super::query::CommonTable;
+use super::row_order::OrderUse;
 use super::scope::Level;
+use super::spelling::catalog_name;
 use super::typed::Typed;
 use crate::columns::arrow_type;
 use crate::context::PlannedQuery;
@@ -120,6 +122,10 @@ pub(super) struct Binder<'a> {
     pub(super) references: HashMap<String, Span>,
     /// Whether DataFusion cannot run the plan: it has a subquery in an expression, a `LATERAL` one, or an extreme of arrays.
     pub(super) needs_operators: bool,
+    /// The positions of the `->name` that are the operator of JSON, and select no field.
+    pub(super) json_arrows: Vec<Span>,
+    /// The number of `COLLATE` clauses that have been bound.
+    pub(super) collations: usize,
     copied_terms: usize,
 }
 
@@ -138,21 +144,28 @@ pub(crate) fn bind(
         types: HashMap::new(),
         references: HashMap::new(),
         needs_operators: false,
+        json_arrows: Vec::new(),
+        collations: 0,
         copied_terms: 0,
     };
-    let rows = binder.query(query).at(query).map_err(|BindError { message, span }| {
+    let rows = binder.query(query).and_then(|rows| match rows.columns[..] {
+        [] => unsupported("a result without columns"),
+        _ => Ok(rows),
+    });
+    let rows = rows.at(query).map_err(|BindError { message, span }| {
         DataFusionError::Plan(span.map_or_else(|| message.clone(), |span| at(span, &message)))
     })?;
     let columns = rows.columns.iter().map(|output| SelectedColumn {
-        name: output.name.as_str().into(),
+        name: catalog_name(&output.name).into(),
         kind: output.column.kind.clone(),
         key: None,
+        keeps_case: catalog_name(&output.name) != output.name,
     });
     Ok(PlannedQuery {
         columns: columns.collect(),
         outputs: rows.columns.iter().map(|output| output.column.expr()).collect(),
         plan: rows.plan,
-        order: rows.order,
+        order: rows.order.keys_for(if binder.needs_operators { OrderUse::Groups } else { OrderUse::Result }),
         needs_operators: binder.needs_operators,
     })
 }
@@ -160,7 +173,7 @@ pub(crate) fn bind(
 impl<'a> Binder<'a> {
     /// Creates a column. `name` only makes the plan readable.
     pub(super) fn new_column(&mut self, name: &str, kind: SqlType) -> PlanColumn {
-        let id = format!("{name}#{}", self.types.len());
+        let id = format!("{}#{}", catalog_name(name), self.types.len());
         self.types.insert(id.clone(), kind.clone());
         PlanColumn { id, kind }
     }

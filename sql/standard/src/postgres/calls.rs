@@ -78,6 +78,11 @@ impl<'a> Binder<'a> {
                     self.limited_to(Clause::Window, |binder| binder.arguments(&name, argument_list(call)))?;
                 self.conditional(&name, arguments)
             }
+            ("lower" | "upper" | "initcap", _) => {
+                let arguments =
+                    self.without_collation(&name, |binder| binder.arguments(&name, argument_list(call)))?;
+                self.scalar_call(&name, arguments)
+            }
             _ => {
                 let sets = self.level().sets.len();
                 let arguments = self.arguments(&name, argument_list(call))?;
@@ -169,6 +174,7 @@ impl<'a> Binder<'a> {
             }
             _ => {}
         }
+        let (name, arguments) = self.for_extension_types(name, arguments)?;
         match resolve(name, &arguments.iter().map(|argument| argument.kind.clone()).collect::<Vec<_>>()) {
             Ok(resolution) => self.apply(&resolution, arguments),
             Err(ResolutionError::NoMatch) if !is_defined(name) => self.foreign_call(name, arguments),
@@ -193,6 +199,7 @@ impl<'a> Binder<'a> {
 
     /// Calls a function or operator of the allow list.
     pub(super) fn resolved(&self, name: &str, arguments: Vec<Typed>) -> Bound<Typed> {
+        let (name, arguments) = self.for_extension_types(name, arguments)?;
         match resolve(name, &arguments.iter().map(|argument| argument.kind.clone()).collect::<Vec<_>>()) {
             Ok(resolution) => self.apply(&resolution, arguments)?.value(name),
             Err(reason) => no_overload(name, &arguments, reason),
@@ -237,7 +244,7 @@ impl<'a> Binder<'a> {
         }
     }
 
-    fn current_time(&self, name: &str, arguments: &[Typed]) -> Bound<Option<Typed>> {
+    pub(super) fn current_time(&self, name: &str, arguments: &[Typed]) -> Bound<Option<Typed>> {
         let kind = match name {
             "now" | "current_timestamp" | "transaction_timestamp" | "statement_timestamp" => {
                 SqlType::TIMESTAMPTZ
@@ -248,9 +255,15 @@ impl<'a> Binder<'a> {
             _ => return Ok(None),
         };
         match self.environment.now {
-            _ if !arguments.is_empty() => unsupported(format_args!("an argument of {name}")),
             Some(now) => {
-                self.convert(Typed::literal(&Value::Bigint(now), SqlType::TIMESTAMPTZ)?, &kind).map(Some)
+                let now = self.convert(Typed::literal(&Value::Bigint(now), SqlType::TIMESTAMPTZ)?, &kind)?;
+                match arguments {
+                    [] => Ok(Some(now)),
+                    [digits @ Typed { kind: Some(SqlType::Integer), .. }] if kind != SqlType::Date => {
+                        self.call(internal::ROUND_SECONDS, vec![now, digits.clone()], kind).map(Some)
+                    }
+                    _ => unsupported(format_args!("this argument of {name}")),
+                }
             }
             None => error(format!(
                 "materialized views do not support {}, whose result changes between calls; call it when reading the view, or use STATE_TTL to keep recent rows",

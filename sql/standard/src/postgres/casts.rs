@@ -1,6 +1,7 @@
 //! Binds written casts, the names of types, and interval literals.
 
 use datafusion::sql::sqlparser::ast::{self, CastKind, DataType};
+use tidemill_sql_core::exact::opaque::CITEXT;
 use tidemill_sql_core::exact::{Interval, IntervalUnit, type_name};
 use tidemill_sql_core::schema::{ExactType, SqlType};
 use tidemill_sql_core::value::Value;
@@ -63,11 +64,12 @@ impl<'a> Binder<'a> {
         let name = name.trim_start_matches("PG_CATALOG.").trim_start_matches("PUBLIC.");
         let numbers: Vec<i32> = numbers.split(',').filter_map(|number| number.trim().parse().ok()).collect();
         let kind = match name {
-            _ if before.starts_with("\"CHAR\"") => return unsupported("the type \"char\""),
+            _ if before.starts_with("`CHAR`") => return unsupported("the type \"char\""),
             "TIMESTAMP" => SqlType::EXACT_TIMESTAMP,
             "TIME" => SqlType::EXACT_TIME,
             "DEC" => SqlType::NUMERIC,
             "CHAR VARYING" => SqlType::String,
+            "CITEXT" => SqlType::Exact(ExactType::Opaque(CITEXT.into())),
             _ => match parse_column_type(name)
                 .ok()
                 .filter(|_| !name.starts_with("OPAQUE"))
@@ -122,6 +124,9 @@ impl<'a> Binder<'a> {
         let value = if keeps_modifier { value } else { self.convert(value, &kind)? };
         match modifier {
             None => Ok(value),
+            Some(Modifier::Length(length)) if matches!(kind, SqlType::Array(_)) => {
+                self.call(internal::CUT_ELEMENTS, vec![value, Typed::integer(length)], kind)
+            }
             Some(_) if matches!(kind, SqlType::Array(_)) => {
                 unsupported(format_args!("the modifier in the array type {written}"))
             }

@@ -2,7 +2,7 @@
 
 use datafusion::logical_expr::expr::Case;
 use datafusion::logical_expr::{Expr, Operator, lit};
-use datafusion::sql::sqlparser::ast::{self, AccessExpr, BinaryOperator, Subscript, UnaryOperator};
+use datafusion::sql::sqlparser::ast::{self, AccessExpr, BinaryOperator, Spanned, Subscript, UnaryOperator};
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_postgres::internal;
 
@@ -28,6 +28,7 @@ pub(super) fn negated_if(is_negated: bool, test: Expr) -> Typed {
 
 /// An integer is an `integer` or `bigint` if it fits, and otherwise a `numeric`.
 fn number(digits: &str) -> Bound<Typed> {
+    let digits = &digits.replace('_', "");
     match (digits.parse::<i32>(), digits.parse::<i64>()) {
         (Ok(number), _) => Ok(Typed::integer(number)),
         (_, Ok(number)) => Ok(Typed::new(lit(number), SqlType::Bigint)),
@@ -144,15 +145,28 @@ impl<'a> Binder<'a> {
             Syntax::Collate { expr, collation }
                 if ["C", "POSIX", "UCS_BASIC"].contains(&&*super::from::last_name(collation)) =>
             {
+                self.collations += 1;
                 self.expression(expr)
             }
             Syntax::Collate { collation, .. } => error(format!(
                 "the collation {collation} is not supported; text is compared by code point, as in \"C\""
             )),
             Syntax::Function(call) => self.function(call),
-            Syntax::Like { .. } | Syntax::ILike { .. } | Syntax::SimilarTo { .. } => self.like(expression),
+            Syntax::ILike { .. } => self.without_collation("ILIKE", |binder| binder.like(expression)),
+            Syntax::Like { .. } | Syntax::SimilarTo { .. } => self.like(expression),
             _ => self.special_call(expression),
         }
+    }
+
+    /// Binds a call that ignores or changes case. With the collation `C`, Postgres would do so only for ASCII.
+    pub(super) fn without_collation<T>(
+        &mut self,
+        name: &str,
+        bind: impl FnOnce(&mut Self) -> Bound<T>,
+    ) -> Bound<T> {
+        let earlier = self.collations;
+        let bound = bind(self)?;
+        if self.collations > earlier { unsupported(format_args!("COLLATE within {name}")) } else { Ok(bound) }
     }
 
     fn unary(&mut self, operator: UnaryOperator, operand: &'a ast::Expr) -> Bound<Typed> {
@@ -193,7 +207,10 @@ impl<'a> Binder<'a> {
         operator: &BinaryOperator,
         right: &'a ast::Expr,
     ) -> Bound<Typed> {
-        let symbol = operator.to_string();
+        let symbol = match operator {
+            BinaryOperator::PGCustomBinaryOperator(name) if let [_, symbol] = &name[..] => symbol.clone(),
+            _ => operator.to_string(),
+        };
         if let Some(comparison) = comparison_of(&symbol) {
             return self.comparison(left, comparison, right);
         }
@@ -211,7 +228,12 @@ impl<'a> Binder<'a> {
                 Ok(Typed::boolean(self.boolean(left, "OR")?.or(self.boolean(right, "OR")?)))
             }
             _ => {
-                let operands = self.expressions([left, right])?;
+                let operands = |binder: &mut Self| binder.expressions([left, right]);
+                let operands = if symbol.ends_with("~*") {
+                    self.without_collation(&symbol, operands)
+                } else {
+                    operands(self)
+                }?;
                 self.operator(&symbol, operands)
             }
         }
@@ -272,7 +294,7 @@ impl<'a> Binder<'a> {
         self.call(internal::ARRAY, elements, one_dimensional(kind)?)
     }
 
-    fn access(&mut self, root: &'a ast::Expr, chain: &'a [AccessExpr]) -> Bound<Typed> {
+    pub(super) fn access(&mut self, root: &'a ast::Expr, chain: &'a [AccessExpr]) -> Bound<Typed> {
         let (mut value, chain) = match (root, chain) {
             (ast::Expr::Identifier(range), [AccessExpr::Dot(ast::Expr::Identifier(name)), rest @ ..])
                 if self.range(&range.value).is_some() =>
@@ -315,7 +337,7 @@ impl<'a> Binder<'a> {
         if is_number { self.convert(value, to) } else { self.coerce(value, to, clause) }
     }
 
-    /// Also binds `value->name`, which `parser` has made a subscript.
+    /// Also binds `value->name`, which `tokens` has made a subscript.
     fn subscript(&mut self, value: Typed, index: &'a ast::Expr) -> Bound<Typed> {
         let marker = if let ast::Expr::Value(marker) = index { Some(&marker.value) } else { None };
         let (index, result) = match (marker, value.settled_kind()) {
@@ -328,7 +350,8 @@ impl<'a> Binder<'a> {
             }
             (Some(ast::Value::NationalStringLiteral(name)), _) => {
                 let key = self.unqualified(name)?;
-                return self.resolved("->", vec![value, key]);
+                self.json_arrows.push(index.span());
+                return self.operator("->", vec![value, key]);
             }
             (_, SqlType::Array(element)) => (self.index(index)?, *element),
             (_, SqlType::Map(key, element)) => {

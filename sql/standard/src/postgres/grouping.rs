@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::functions_aggregate::expr_fn::{count, min};
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, lit};
 use datafusion::sql::sqlparser::ast::{self, GroupByExpr, GroupByWithModifier};
@@ -19,7 +18,8 @@ use super::expressions::unnested;
 use super::query::union;
 use super::scope::{Clause, Deferred, GroupingCall, PRESENCE};
 use super::select::{Output, referenced_output};
-use super::subqueries::{outer_columns, subquery_of};
+use super::spelling::means;
+use super::subqueries::read_columns;
 use super::typed::Typed;
 
 const MAX_SETS: usize = 64;
@@ -33,21 +33,6 @@ fn product(one: &GroupingSets, other: &GroupingSets) -> Bound<GroupingSets> {
         return error(format!("a query can have at most {MAX_SETS} grouping sets"));
     }
     Ok(one.iter().flat_map(|one| other.iter().map(move |other| [&one[..], other].concat())).collect())
-}
-
-/// Returns the columns that an expression reads, also in its subqueries.
-fn read_columns(expr: &Expr) -> Bound<Vec<String>> {
-    let mut plans = Vec::new();
-    expr.apply(|part| {
-        plans.extend(subquery_of(part).map(|subquery| Arc::clone(&subquery.subquery)));
-        Ok(TreeNodeRecursion::Continue)
-    })?;
-    let mut columns: Vec<String> = expr.column_refs().into_iter().map(|column| column.name.clone()).collect();
-    for plan in plans {
-        columns.extend(outer_columns(&plan)?.into_iter().map(|column| column.name));
-    }
-    columns.sort();
-    Ok(columns)
 }
 
 impl<'a> Binder<'a> {
@@ -79,8 +64,7 @@ impl<'a> Binder<'a> {
 
     fn reads_deferred(&self, expr: &Expr) -> bool {
         let level = self.levels.last().into_iter();
-        let mut deferred =
-            level.flat_map(|level| level.aggregates.iter().chain(&level.windows).chain(&level.sets));
+        let mut deferred = level.flat_map(|level| level.aggregates.iter().chain(&level.windows));
         deferred.any(|call| expr.column_refs().iter().any(|column| column.name == call.column.id))
     }
 
@@ -92,17 +76,14 @@ impl<'a> Binder<'a> {
     ) -> Bound<Vec<Typed>> {
         let mut keys = Vec::new();
         for key in written {
-            let is_column = matches!(unnested(key), ast::Expr::Identifier(name) if self.level().scope.columns.iter().any(|column| column.name == name.value));
+            let is_column = matches!(unnested(key), ast::Expr::Identifier(name) if self.level().scope.columns.iter().any(|column| means(&name.value, &column.name)));
             match (unnested(key), if is_column { None } else { referenced_output(key, outputs)? }) {
                 (ast::Expr::Tuple(items), _) => keys.extend(self.group_keys(items, outputs)?),
-                (_, Some(output)) if self.reads_deferred(&output.expr) => {
-                    return error(
-                        "GROUP BY cannot have an aggregate, window or set-returning function; use a subquery",
-                    )
-                    .at(key);
-                }
                 (_, Some(output)) => keys.push(output),
                 (_, None) => keys.push(self.expression(key)?),
+            }
+            if keys.last().is_some_and(|last| self.reads_deferred(&last.expr)) {
+                return error("GROUP BY cannot have an aggregate or window function; use a subquery").at(key);
             }
         }
         Ok(keys)

@@ -1,15 +1,21 @@
 //! Binds joins, with the merged columns of `USING` and `NATURAL`.
 
-use super::binder::{Binder, Bound, error, extend, filter, unsupported};
-use super::from::{Relation, TableFunction, last_name};
-use super::scope::{NamedColumn, PRESENCE, Scope, find};
-use super::subqueries::outer_columns;
 use datafusion::common::JoinType;
+use datafusion::common::tree_node::TreeNode;
 use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Operator, lit};
 use datafusion::sql::sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 use tidemill_sql_core::formats::debezium::field_name;
 use tidemill_sql_core::schema::SqlType;
+
+use super::binder::{Binder, Bound, error, extend, filter, rewritten, unsupported};
+use super::from::{Relation, last_name};
+use super::row_order::{OrderUse, RowOrder};
+use super::scope::{NamedColumn, PRESENCE, Scope, find};
+use super::spelling::means;
+use super::subqueries::{outer_columns, read_columns, subquery_of};
+use super::table_functions::TableFunction;
+use crate::columns::sql_type;
 
 fn join_parts(operator: &JoinOperator) -> Bound<(JoinType, &JoinConstraint)> {
     Ok(match operator {
@@ -23,6 +29,23 @@ fn join_parts(operator: &JoinOperator) -> Bound<(JoinType, &JoinConstraint)> {
         JoinOperator::LeftAnti(on) => (JoinType::LeftAnti, on),
         _ => return unsupported("this kind of join"),
     })
+}
+
+fn is_lateral(left: &LogicalPlan, right: &LogicalPlan) -> Bound<bool> {
+    Ok(outer_columns(right)?.iter().any(|column| left.schema().has_column(column)))
+}
+
+fn has_subquery(condition: &Expr) -> bool {
+    condition.exists(|part| Ok(subquery_of(part).is_some())).unwrap_or(true)
+}
+
+impl Relation {
+    /// Returns the order of a join with `right`. A `LATERAL` input is a loop within each left row.
+    pub(super) fn joined_order(&self, right: &Self) -> Bound<RowOrder> {
+        let own = RowOrder { usage: OrderUse::Groups, ..self.order.clone() };
+        let is_nested = !right.order.keys.is_empty() && is_lateral(&self.plan, &right.plan)?;
+        Ok(if is_nested { own.nested(&self.scope, right.order.clone()) } else { own })
+    }
 }
 
 impl<'a> Binder<'a> {
@@ -41,8 +64,7 @@ impl<'a> Binder<'a> {
         if let Some(function) = TableFunction::of(factor)?
             .filter(|_| is_unconditional && matches!(kind, JoinType::Inner | JoinType::Left))
         {
-            let right = self.table_function(left.plan, &function, &visible, kind == JoinType::Left)?;
-            return Ok(Relation::new(right.plan, left.scope.joined(&right.scope)?));
+            return self.table_function(left, &function, &visible, kind == JoinType::Left);
         }
         let mut right = self.factor(factor, &visible)?;
         if matches!(kind, JoinType::Right | JoinType::Full) {
@@ -56,7 +78,7 @@ impl<'a> Binder<'a> {
             JoinConstraint::Using(names) => names.iter().map(last_name).collect(),
             JoinConstraint::Natural => {
                 let is_shared = |own: &&NamedColumn| {
-                    !own.is_hidden && right.scope.columns.iter().any(|other| other.name == own.name)
+                    !own.is_hidden && right.scope.columns.iter().any(|other| means(&own.name, &other.name))
                 };
                 left.scope.columns.iter().filter(is_shared).map(|own| own.name.clone()).collect()
             }
@@ -97,13 +119,14 @@ impl<'a> Binder<'a> {
                 computed.push(value.alias(&merged[merged.len() - 1].column.id));
             }
         }
-        scope.columns.retain(|column| !names.contains(&column.name));
+        scope.columns.retain(|column| !names.iter().any(|name| means(name, &column.name)));
         scope.columns.splice(..0, merged);
+        let order = left.joined_order(&right)?;
         let plan = self.joined(left.plan, right.plan, kind, conditions.into_iter().reduce(Expr::and))?;
-        Ok(Relation::new(
-            extend(plan, computed)?,
-            if matches!(kind, JoinType::LeftSemi | JoinType::LeftAnti) { left.scope } else { scope },
-        ))
+        Ok(match kind {
+            JoinType::LeftSemi | JoinType::LeftAnti => Relation { plan, ..left },
+            _ => Relation { plan: extend(plan, computed)?, scope, order },
+        })
     }
 
     /// Marks the rows of each range that a join may pad. The mark is pruned unless the query reads a whole row.
@@ -122,15 +145,51 @@ impl<'a> Binder<'a> {
         Ok(Relation { plan: extend(relation.plan, marks)?, ..relation })
     }
 
-    /// If the right input reads the left one, it becomes a subquery that has the condition.
+    /// Computes each subquery in the condition of an outer join that reads only one input as a column of that input.
+    fn with_subquery_columns(&mut self, inputs: [&mut LogicalPlan; 2], condition: Expr) -> Bound<Expr> {
+        let mut values = [Vec::new(), Vec::new()];
+        let condition = rewritten(condition, &mut |part| {
+            let subquery = subquery_of(part)?;
+            let read = read_columns(part).ok()?;
+            let reads = |input: usize| {
+                read.iter().any(|id| inputs[input].schema().has_column_with_unqualified_name(id))
+            };
+            let side = [0, 1].into_iter().find(|side| !reads(1 - side))?;
+            let kind = match part {
+                Expr::ScalarSubquery(_) => sql_type(subquery.subquery.schema().field(0).data_type())?,
+                _ => SqlType::Boolean,
+            };
+            let column = self.new_column("SUBQUERY", kind);
+            values[side].push(part.clone().alias(&column.id));
+            Some(column.expr())
+        })?;
+        for (input, values) in inputs.into_iter().zip(values) {
+            *input = extend(std::mem::take(input), values)?;
+        }
+        Ok(condition)
+    }
+
+    /// If the right input reads the left one, it becomes a subquery that has the condition. So it does if the condition of
+    /// a left join has a subquery that reads both inputs.
     pub(super) fn joined(
         &mut self,
-        left: LogicalPlan,
+        mut left: LogicalPlan,
         mut right: LogicalPlan,
         kind: JoinType,
         mut condition: Option<Expr>,
     ) -> Bound<LogicalPlan> {
-        if outer_columns(&right)?.iter().any(|column| left.schema().has_column(column)) {
+        let mut is_dependent = is_lateral(&left, &right)?;
+        if let Some(written) =
+            condition.take_if(|condition| kind != JoinType::Inner && has_subquery(condition))
+        {
+            let rest = self.with_subquery_columns([&mut left, &mut right], written)?;
+            if has_subquery(&rest) && kind != JoinType::Left {
+                return unsupported("a subquery that reads both inputs of a RIGHT or FULL JOIN");
+            }
+            is_dependent |= has_subquery(&rest);
+            condition = Some(rest);
+        }
+        if is_dependent {
             if !matches!(kind, JoinType::Inner | JoinType::Left) {
                 return error("the join type must be INNER or LEFT for a LATERAL reference");
             }

@@ -4,11 +4,12 @@
 //! `tidemill-sql-postgres`, and DataFusion only compares, groups and sorts values whose stored form allows that. Whatever
 //! is not handled here is rejected by name and position.
 //!
-//! * `parser` reads the text. `binder` holds the state of one query, and `scope` the names that are visible.
-//! * Relations: `query`, `select`, `grouping`, `from` and `joins`.
+//! * `tokens` and `parser` read the text. `binder` holds the state of one query, `scope` the names that are visible, and
+//!   `spelling` their case.
+//! * Relations: `query`, `select`, `grouping`, `from`, `table_functions` and `joins`. `row_order` follows their order.
 //! * Expressions: `expressions`, `comparisons`, `casts`, `subqueries`, `calls`, `special_calls`, `aggregates`, `sums`
-//!   and `windows`. `typed` converts
-//!   them between types, `column_names` names them, and `foreign` calls the functions that Postgres does not have.
+//!   and `windows`. `typed` converts them between types, and `column_names` names them. `extension_types` has the calls
+//!   on `citext` and `hstore`, and `foreign` calls the functions that Postgres does not have.
 //! * `function` and `numeric_sum` are the adapters for DataFusion.
 
 mod aggregates;
@@ -18,6 +19,7 @@ mod casts;
 mod column_names;
 mod comparisons;
 mod expressions;
+mod extension_types;
 mod foreign;
 mod from;
 mod function;
@@ -26,11 +28,15 @@ mod joins;
 mod numeric_sum;
 mod parser;
 mod query;
+mod row_order;
 mod scope;
 mod select;
 mod special_calls;
+mod spelling;
 mod subqueries;
 mod sums;
+mod table_functions;
+mod tokens;
 mod typed;
 mod windows;
 
@@ -38,4 +44,5 @@ pub(crate) use binder::{Environment, bind};
 pub use function::PostgresFunction;
 pub use numeric_sum::NUMERIC_SUM;
 pub(crate) use numeric_sum::numeric_sum;
-pub(crate) use parser::{Grammar, with_postgres_tokens};
+pub(crate) use parser::{Grammar, UnicodeTables};
+pub(crate) use tokens::with_postgres_tokens;

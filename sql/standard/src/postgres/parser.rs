@@ -2,11 +2,15 @@
 //! the field of a struct.
 
 use std::any::TypeId;
+use std::ops::ControlFlow;
 
+use datafusion::sql::sqlparser::ast::{Expr, Ident, ObjectNamePart, Query, TableFactor};
 use datafusion::sql::sqlparser::dialect::{Dialect, PostgreSqlDialect, Precedence};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
-use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Word};
+use datafusion::sql::sqlparser::tokenizer::Token;
+
+use crate::syntax_pass::SyntaxPass;
 
 const POSTGRES: PostgreSqlDialect = PostgreSqlDialect {};
 
@@ -48,7 +52,35 @@ impl Dialect for Grammar {
     }
 
     fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
-        POSTGRES.get_next_precedence(parser)
+        match parser.peek_token_ref().token {
+            // sqlparser gives the operators of patterns the precedence of `=`.
+            Token::Tilde
+            | Token::TildeAsterisk
+            | Token::ExclamationMarkTilde
+            | Token::ExclamationMarkTildeAsterisk
+            | Token::DoubleTilde
+            | Token::DoubleTildeAsterisk
+            | Token::ExclamationMarkDoubleTilde
+            | Token::ExclamationMarkDoubleTildeAsterisk => Some(Ok(self.prec_value(Precedence::PgOther))),
+            Token::Word(ref word) if word.keyword == Keyword::OPERATOR => {
+                Some(Ok(self.prec_value(Precedence::PgOther)))
+            }
+            _ => POSTGRES.get_next_precedence(parser),
+        }
+    }
+
+    /// `interval` is the name of a column unless a literal follows it.
+    fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
+        let has_value = matches!(
+            parser.peek_nth_token_ref(1).token,
+            Token::SingleQuotedString(_)
+                | Token::EscapedStringLiteral(_)
+                | Token::DollarQuotedString(_)
+                | Token::Number(..)
+                | Token::LParen
+        );
+        (parser.peek_keyword(Keyword::INTERVAL) && !has_value)
+            .then(|| parser.parse_identifier().map(Expr::Identifier))
     }
 
     fn prec_value(&self, precedence: Precedence) -> u8 {
@@ -65,6 +97,7 @@ impl Dialect for Grammar {
         supports_array_typedef_with_brackets,
         supports_bitwise_shift_operators,
         supports_comma_separated_trim,
+        supports_empty_projections,
         supports_filter_during_aggregation,
         supports_geometric_types,
         supports_group_by_expr,
@@ -72,8 +105,8 @@ impl Dialect for Grammar {
         supports_named_fn_args_with_assignment_operator,
         supports_nested_comments,
         supports_notnull_operator,
+        supports_numeric_literal_underscores,
         supports_order_by_using_operator,
-        supports_select_expr_star,
         supports_select_wildcard_except,
         supports_select_wildcard_exclude,
         supports_string_escape_constant,
@@ -82,81 +115,29 @@ impl Dialect for Grammar {
     );
 }
 
-/// Returns a name as the catalog has it. The catalog folds to upper case, so `"name"` is the unquoted `name`.
-fn folded(word: Word) -> Word {
-    let is_folded = match word.quote_style {
-        None => true,
-        Some('"') => {
-            word.value.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_')
+/// Folds the letters outside ASCII in the unquoted names of tables, as the statements that create them do.
+pub(crate) struct UnicodeTables;
+
+fn fold_letters(name: &mut Ident) {
+    if name.quote_style.is_none() {
+        name.value = name.value.to_uppercase();
+    }
+}
+
+impl SyntaxPass for UnicodeTables {
+    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<String> {
+        for table in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
+            fold_letters(&mut table.alias.name);
         }
-        Some(_) => false,
-    };
-    Word { value: if is_folded { word.value.to_uppercase() } else { word.value }, ..word }
-}
-
-/// An operator ends with `+` or `-` only if it has a rarer character, so `a>-1` has two operators.
-fn split_operator(operator: &str) -> Option<Vec<Token>> {
-    let main = operator.trim_end_matches(['+', '-']);
-    if main.len() == operator.len() || operator.contains(['~', '!', '@', '#', '%', '^', '&', '|', '?']) {
-        return None;
+        ControlFlow::Continue(())
     }
-    let signs =
-        operator[main.len()..].chars().map(|sign| if sign == '+' { Token::Plus } else { Token::Minus });
-    Some(Tokenizer::new(&Grammar, main).tokenize().ok()?.into_iter().chain(signs).collect())
-}
 
-/// Folds the names in tokens without white space, and makes `->name` a subscript, which binds as tightly as ksqlDB's does.
-///
-/// The name is marked as a national string. If an operator follows that binds more tightly than Postgres's `->`, it is
-/// marked as a hexadecimal one.
-pub(crate) fn with_postgres_tokens(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-    let mut result = Vec::new();
-    let mut rest = &tokens[..];
-    while let [first, after @ ..] = rest {
-        rest = after;
-        let next = |offset: usize| after.get(offset).map(|next| &next.token);
-        let is_operand = |word: &Word| matches!(word.keyword, Keyword::CASE | Keyword::NULL);
-        let replacement = match (&first.token, next(0), next(1)) {
-            (Token::Arrow, Some(Token::Word(name)), Some(following))
-                if !is_operand(name) && !matches!(following, Token::Period | Token::LParen) =>
-            {
-                rest = &after[1..];
-                let name = folded(name.clone()).value;
-                let binds_tighter = matches!(
-                    following,
-                    Token::Plus
-                        | Token::Minus
-                        | Token::Mul
-                        | Token::Div
-                        | Token::Mod
-                        | Token::Caret
-                        | Token::DoubleColon
-                        | Token::LBracket
-                );
-                vec![
-                    Token::LBracket,
-                    if binds_tighter {
-                        Token::HexStringLiteral(name)
-                    } else {
-                        Token::NationalStringLiteral(name)
-                    },
-                    Token::RBracket,
-                ]
-            }
-            (Token::Word(word), ..)
-                if word.quote_style.is_none()
-                    && word.value.eq_ignore_ascii_case("ISNULL")
-                    && next(0) != Some(&Token::LParen) =>
-            {
-                vec![Token::make_keyword("IS"), Token::make_keyword("NULL")]
-            }
-            (Token::Word(word), ..) => vec![Token::Word(folded(word.clone()))],
-            (Token::CustomBinaryOperator(operator), ..) if let Some(tokens) = split_operator(operator) => {
-                tokens
-            }
-            (token, ..) => vec![token.clone()],
-        };
-        result.extend(replacement.into_iter().map(|token| TokenWithSpan::new(token, first.span)));
+    fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<String> {
+        if let TableFactor::Table { name, .. } = factor
+            && let Some(ObjectNamePart::Identifier(last)) = name.0.last_mut()
+        {
+            fold_letters(last);
+        }
+        ControlFlow::Continue(())
     }
-    result
 }

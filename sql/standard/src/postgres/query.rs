@@ -14,9 +14,13 @@ use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Value;
 
 use super::aggregates::Clauses;
-use super::binder::{Binder, Bound, PlanColumn, Positioned, error, filter, one_row, project, unsupported};
+use super::binder::{
+    Binder, Bound, PlanColumn, Positioned, error, extend, filter, one_row, project, unsupported,
+};
 use super::calls::CallResult;
+use super::row_order::{OrderUse, RowOrder};
 use super::scope::{Deferred, NamedColumn, Scope};
+use super::table_functions::unnested;
 use super::typed::Typed;
 use super::windows::{Window, with_windows};
 
@@ -25,8 +29,8 @@ pub(super) struct Rows {
     /// It has the `columns`, and those that `order` reads.
     pub(super) plan: LogicalPlan,
     pub(super) columns: Vec<NamedColumn>,
-    /// The order that the query asks for. The plan is not sorted.
-    pub(super) order: Vec<SortExpr>,
+    /// The plan is not sorted.
+    pub(super) order: RowOrder,
 }
 
 impl Rows {
@@ -166,7 +170,7 @@ impl<'a> Binder<'a> {
         let keys = self.in_scope(Scope { ranges: Vec::new(), columns: rows.columns.clone() }, |binder| {
             binder.output_keys(order, &outputs)
         })?;
-        Ok(Rows { order: self.sort_exprs(&keys)?, ..rows })
+        Ok(Rows { order: RowOrder::written(self.sort_exprs(&keys)?), ..rows })
     }
 
     /// Returns the count of `LIMIT` or `OFFSET`; `None` if it is NULL.
@@ -191,23 +195,21 @@ impl<'a> Binder<'a> {
         let offset = self.row_count(offset.map(|offset| &offset.value), "OFFSET")?.unwrap_or(0);
         let limit = match &query.fetch {
             None => self.row_count(limit, "LIMIT")?,
-            Some(fetch) if fetch.percent || (fetch.with_ties && (offset > 0 || rows.order.is_empty())) => {
+            Some(fetch) if fetch.percent || (fetch.with_ties && (offset > 0 || rows.order.written == 0)) => {
                 return unsupported(fetch);
             }
             Some(ast::Fetch { quantity: None, .. }) => Some(1),
             Some(fetch) => self.row_count(fetch.quantity.as_ref(), "FETCH")?,
         };
+        let keys = rows.order.keys_for(OrderUse::Limit);
         let plan = match limit {
             None if offset == 0 => rows.plan,
             Some(limit) if query.fetch.as_ref().is_some_and(|fetch| fetch.with_ties) => {
-                self.first_rows(rows.plan, rank_udwf(), &Window::new(Vec::new(), rows.order.clone()), limit)?
+                let window = Window::new(Vec::new(), keys[..rows.order.written].to_vec());
+                self.first_rows(rows.plan, rank_udwf(), &window, limit)?
             }
-            _ if rows.order.is_empty() => {
-                LogicalPlanBuilder::from(rows.plan).limit(offset, limit)?.build()?
-            }
-            _ => {
-                LogicalPlanBuilder::from(rows.plan).sort(rows.order.clone())?.limit(offset, limit)?.build()?
-            }
+            _ if keys.is_empty() => LogicalPlanBuilder::from(rows.plan).limit(offset, limit)?.build()?,
+            _ => LogicalPlanBuilder::from(rows.plan).sort(keys)?.limit(offset, limit)?.build()?,
         };
         Ok(Rows { plan, ..rows })
     }
@@ -243,9 +245,10 @@ impl<'a> Binder<'a> {
             columns.push(NamedColumn::new(&name, self.new_column(&name, kind)));
             cells.iter_mut().zip(values).for_each(|(row, value)| row.push(value.expr));
         }
-        let named = |row: Vec<Expr>| {
-            row.into_iter().zip(&columns).map(|(value, named)| value.alias(&named.column.id)).collect()
-        };
+        let number = self.new_column("ROW", SqlType::Bigint);
+        cells.iter_mut().zip(1_i64..).for_each(|(row, number)| row.push(lit(number)));
+        let ids = || columns.iter().map(|named| &named.column.id).chain([&number.id]);
+        let named = |row: Vec<Expr>| row.into_iter().zip(ids()).map(|(value, id)| value.alias(id)).collect();
         let plan = if cells.iter().flatten().all(|cell| matches!(cell, Expr::Literal(..))) {
             let constants = LogicalPlanBuilder::values(cells)?.build()?;
             let row = constants.schema().columns().into_iter().map(Expr::Column).collect();
@@ -253,7 +256,7 @@ impl<'a> Binder<'a> {
         } else {
             union(cells.into_iter().map(|row| project(one_row()?, named(row))).collect::<Bound<_>>()?)?
         };
-        Ok(Rows { plan, columns, order: Vec::new() })
+        Ok(Rows { plan, columns, order: RowOrder::by_number(&number, OrderUse::Result) })
     }
 
     fn set_operation(&mut self, inputs: [Rows; 2], operator: SetOperator, is_all: bool) -> Bound<Rows> {
@@ -277,6 +280,10 @@ impl<'a> Binder<'a> {
                 side.extend(marks.iter().map(|mark| lit(i64::from(mark == own)).alias(&mark.id)));
             }
         }
+        let order = match operator {
+            SetOperator::Union if is_all => self.concatenated_order([&left, &right], &mut sides)?,
+            _ => RowOrder::default(),
+        };
         let [of_left, of_right] = sides;
         let all = union(vec![project(left.plan, of_left)?, project(right.plan, of_right)?])?;
         let keys: Vec<PlanColumn> = columns.iter().map(|named| named.column.clone()).collect();
@@ -297,7 +304,7 @@ impl<'a> Binder<'a> {
                 )?
             }
         };
-        Ok(Rows { plan, columns, order: Vec::new() })
+        Ok(Rows { plan, columns, order })
     }
 
     /// Takes the number of copies of each row in both inputs. `INTERSECT` keeps the smaller, and `EXCEPT` the difference.
@@ -323,6 +330,6 @@ impl<'a> Binder<'a> {
         let (CallResult::Set(numbers) | CallResult::Value(numbers)) =
             self.any_call("generate_series", vec![Typed::integer(1), Typed::new(copies, SqlType::Bigint)])?;
         let column = self.new_column("COPY", SqlType::Bigint);
-        super::from::expanded(plan, &[Deferred { call: numbers.expr, column }], false)
+        unnested(extend(plan, vec![numbers.expr.alias(&column.id)])?, &[&column], false)
     }
 }

@@ -1,11 +1,12 @@
 //! The names that an expression can refer to, and what a `SELECT` collects from its expressions.
 
-use datafusion::logical_expr::{Expr, SortExpr};
+use datafusion::logical_expr::Expr;
 use datafusion::sql::sqlparser::ast::{self, Ident};
 use tidemill_sql_core::formats::debezium::field_name;
 use tidemill_sql_core::suggestion::word_suggestion;
 
 use super::binder::{Binder, Bound, PlanColumn, Positioned, error};
+use super::spelling::{catalog_name, means, spelled};
 use super::typed::Typed;
 
 /// A column under the name that the query gives it.
@@ -62,13 +63,22 @@ impl Scope {
     }
 }
 
-/// Finds the only column with a name.
+/// Finds the only column with a name. Of those that the name can mean, a visible one is preferred, and then one with the
+/// same spelling.
 pub(super) fn find<'c>(columns: &'c [NamedColumn], name: &str) -> Bound<Option<&'c NamedColumn>> {
-    let mut found = columns.iter().filter(|column| column.name == name);
+    let rank = |column: &NamedColumn| (column.is_hidden, column.name != name);
+    let candidates = columns.iter().filter(|column| means(name, &column.name));
+    let best = candidates.clone().map(rank).min();
+    let mut found = candidates.filter(|column| Some(rank(column)) == best);
     match (found.next(), found.next()) {
-        (Some(_), Some(_)) => error(format!("column reference \"{}\" is ambiguous", field_name(name))),
+        (Some(_), Some(_)) => error(format!("column reference \"{}\" is ambiguous", shown(name))),
         (found, _) => Ok(found),
     }
+}
+
+/// Returns a name as Postgres spells it.
+pub(super) fn shown(name: &str) -> String {
+    if catalog_name(name) == name { field_name(name) } else { catalog_name(name).to_owned() }
 }
 
 fn missing_range<T>(name: &str) -> Bound<T> {
@@ -77,8 +87,8 @@ fn missing_range<T>(name: &str) -> Bound<T> {
 
 fn missing_column<T>(name: &str, columns: &[NamedColumn]) -> Bound<T> {
     let known: Vec<String> =
-        columns.iter().filter(|column| !column.is_hidden).map(|column| field_name(&column.name)).collect();
-    let name = field_name(name);
+        columns.iter().filter(|column| !column.is_hidden).map(|column| shown(&column.name)).collect();
+    let name = shown(name);
     error(format!(
         "column \"{name}\" does not exist.{}",
         word_suggestion(&name, known.iter().map(String::as_str))
@@ -112,6 +122,14 @@ impl Deferred {
     }
 }
 
+/// An `array_agg` without `ORDER BY` whose order shows in the result.
+#[derive(Debug, Clone)]
+pub(super) struct UnorderedList {
+    pub(super) element: Typed,
+    /// The column of the call.
+    pub(super) result: Expr,
+}
+
 /// A call of `GROUPING`.
 #[derive(Debug, Clone)]
 pub(super) struct GroupingCall {
@@ -124,12 +142,11 @@ pub(super) struct GroupingCall {
 pub(super) struct Level<'a> {
     pub(super) scope: Scope,
     pub(super) clause: Clause,
-    /// The order of the rows of its only subquery in `FROM`, which aggregates follow.
-    pub(super) input_order: Vec<SortExpr>,
     pub(super) named_windows: &'a [ast::NamedWindowDefinition],
     /// The items of the select list, which `HAVING` and `QUALIFY` may name if no column has that name.
     pub(super) aliases: Vec<(String, Typed)>,
     pub(super) aggregates: Vec<Deferred>,
+    pub(super) unordered_lists: Vec<UnorderedList>,
     pub(super) groupings: Vec<GroupingCall>,
     pub(super) windows: Vec<Deferred>,
     /// The arrays of set-returning functions. Each column holds one element.
@@ -171,7 +188,7 @@ impl<'a> Binder<'a> {
     pub(super) fn range(&self, name: &str) -> Option<(&Range, usize)> {
         let mut levels = self.levels.iter().enumerate().rev();
         levels.find_map(|(depth, level)| {
-            Some((level.scope.ranges.iter().find(|range| range.name == name)?, depth))
+            Some((level.scope.ranges.iter().find(|range| means(name, &range.name))?, depth))
         })
     }
 
@@ -190,7 +207,7 @@ impl<'a> Binder<'a> {
                 (self.qualified(&range.value, name)?, fields)
             }
             [range, name, fields @ ..] if is_range(range) => (self.qualified(&range.value, name)?, fields),
-            [name] => (self.unqualified(&name.value)?, &[][..]),
+            [name] => (self.unqualified(&spelled(name))?, &[][..]),
             [name, fields @ ..] => {
                 (self.unqualified(&name.value).or_else(|_| missing_range(&name.value))?, fields)
             }
@@ -206,9 +223,9 @@ impl<'a> Binder<'a> {
 
     pub(super) fn qualified(&self, range: &str, name: &Ident) -> Bound<Typed> {
         let Some((range, depth)) = self.range(range) else { return missing_range(range) };
-        match find(&range.columns, &name.value)? {
+        match find(&range.columns, &spelled(name))? {
             Some(found) => Ok(self.reference(&found.column, depth)),
-            None => missing_column(&name.value, &range.columns).at_span(&|| name.span),
+            None => missing_column(&spelled(name), &range.columns).at_span(&|| name.span),
         }
     }
 
@@ -223,7 +240,7 @@ impl<'a> Binder<'a> {
     }
 
     fn alias_or_row(&mut self, name: &str) -> Bound<Option<Typed>> {
-        if let Some((_, typed)) = self.level().aliases.iter().find(|(alias, _)| alias == name).cloned() {
+        if let Some((_, typed)) = self.level().aliases.iter().find(|(alias, _)| means(name, alias)).cloned() {
             return self.copy(&typed).map(Some);
         }
         match self.range(name) {

@@ -8,9 +8,10 @@
 //! replaced by columns, which the steps above then compute.
 
 use datafusion::functions_window::row_number::row_number_udwf;
-use datafusion::logical_expr::Expr;
+use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::sql::sqlparser::ast::{
-    self, Distinct, ExcludeSelectItem, SelectItem, SelectItemQualifiedWildcardKind, WildcardAdditionalOptions,
+    self, AccessExpr, Distinct, ExcludeSelectItem, SelectItem, SelectItemQualifiedWildcardKind,
+    WildcardAdditionalOptions,
 };
 use tidemill_sql_core::formats::debezium::field_name;
 use tidemill_sql_core::schema::SqlType;
@@ -19,9 +20,13 @@ use tidemill_sql_core::value::Value;
 use super::binder::{Binder, Bound, PlanColumn, Positioned, error, filter, project, unsupported};
 use super::column_names::column_name;
 use super::expressions::unnested;
-use super::from::{Relation, expanded, last_name};
+use super::from::{Relation, last_name};
 use super::query::{Rows, SortKey};
-use super::scope::{Clause, Level, NamedColumn};
+use super::row_order::{OrderUse, RowOrder, order_windows};
+use super::scope::{Clause, Deferred, Level, NamedColumn, Scope};
+use super::spelling::{means, spelled};
+use super::table_functions::Elements;
+use super::tokens::ALL_FIELDS;
 use super::typed::Typed;
 use super::windows::{Window, with_windows};
 
@@ -40,6 +45,14 @@ struct Projection {
     qualify: Option<Expr>,
 }
 
+impl Projection {
+    fn expressions(&mut self) -> impl Iterator<Item = &mut Expr> {
+        let outputs = self.outputs.iter_mut().map(|(_, value)| value);
+        let keys = self.order.iter_mut().map(|key| &mut key.value).chain(&mut self.distinct_on);
+        outputs.chain(keys).map(|value| &mut value.expr).chain(&mut self.having).chain(&mut self.qualify)
+    }
+}
+
 /// Finds the item that a number or a bare name in `ORDER BY` or `GROUP BY` refers to.
 pub(super) fn referenced_output(expression: &ast::Expr, outputs: &[Output]) -> Bound<Option<Typed>> {
     match unnested(expression) {
@@ -56,7 +69,7 @@ pub(super) fn referenced_output(expression: &ast::Expr, outputs: &[Output]) -> B
         },
         ast::Expr::Identifier(name) => {
             let mut found =
-                outputs.iter().filter(|(known, _)| *known == name.value).map(|(_, output)| output);
+                outputs.iter().filter(|(known, _)| means(&name.value, known)).map(|(_, output)| output);
             match found.next() {
                 Some(first) if found.any(|other| other != first) => {
                     error(format!("\"{}\" is ambiguous", field_name(&name.value)))
@@ -80,7 +93,7 @@ fn without_excluded(mut columns: Vec<Output>, options: &WildcardAdditionalOption
         ExcludeSelectItem::Multiple(names) => names,
     });
     for name in excepted.map(|name| name.value.clone()).chain(excluded.map(last_name)) {
-        if columns.extract_if(.., |(known, _)| *known == name).count() == 0 {
+        if columns.extract_if(.., |(known, _)| means(&name, known)).count() == 0 {
             return error(format!("column \"{}\" does not exist", field_name(&name)));
         }
     }
@@ -105,23 +118,20 @@ impl<'a> Binder<'a> {
             return unsupported("a clause of this SELECT, such as INTO or TOP,");
         }
         let Relation { plan, scope, order: input_order } = self.from(&select.from)?;
-        self.levels.push(Level {
-            scope,
-            input_order,
-            named_windows: &select.named_window,
-            ..Level::default()
-        });
-        let rows = self.select_from(plan, select, order);
+        self.levels.push(Level { scope, named_windows: &select.named_window, ..Level::default() });
+        let rows = self.select_from(Rows { plan, columns: Vec::new(), order: input_order }, select, order);
         self.levels.pop();
         rows
     }
 
+    /// Plans the steps up to the select list.
     fn select_from(
         &mut self,
-        mut plan: datafusion::logical_expr::LogicalPlan,
+        input: Rows,
         select: &'a ast::Select,
         order: &'a [ast::OrderByExpr],
     ) -> Bound<Rows> {
+        let Rows { mut plan, order: mut input_order, .. } = input;
         if let Some(condition) = &select.selection {
             plan = filter(plan, self.condition(condition, "WHERE")?)?;
         }
@@ -129,30 +139,48 @@ impl<'a> Binder<'a> {
         let sets = self.grouping_sets(&select.group_by, &projection.outputs)?;
         let mut windows = std::mem::take(&mut self.level().windows);
         let mut arrays = std::mem::take(&mut self.level().sets);
+        let mut input_scope = self.level().scope.clone();
         let is_grouped = sets.is_some()
             || projection.having.is_some()
             || !self.level().aggregates.is_empty()
             || !self.level().groupings.is_empty();
-        let mut inherited_order = std::mem::take(&mut self.level().input_order);
         if is_grouped {
-            let Projection { outputs, order, distinct_on, having, qualify } = &mut projection;
-            let values = outputs
-                .iter_mut()
-                .map(|(_, value)| value)
-                .chain(order.iter_mut().map(|key| &mut key.value))
-                .chain(distinct_on);
+            let sets = sets.unwrap_or_else(|| vec![Vec::new()]);
+            // A set-returning function in a key is expanded before the grouping.
+            let is_in_key = |array: &mut Deferred| {
+                let mut columns = sets.iter().flatten().flat_map(|key| key.expr.column_refs());
+                columns.any(|column| column.name == array.column.id)
+            };
+            let of_keys: Vec<Deferred> = arrays.extract_if(.., is_in_key).collect();
+            if !of_keys.is_empty() {
+                plan = self.expanded(plan, &of_keys, false)?.plan;
+            }
+            self.order_lists(&std::mem::take(&mut input_order))?;
+            input_scope.ranges.iter_mut().for_each(|range| range.key.clear());
             let calls = windows.iter_mut().chain(&mut arrays).map(|deferred| &mut deferred.call);
-            let later =
-                values.map(|value| &mut value.expr).chain(having).chain(qualify).chain(calls).collect();
-            plan = self.group(plan, sets.unwrap_or_else(|| vec![Vec::new()]), later)?;
+            plan = self.group(plan, sets, projection.expressions().chain(calls).collect())?;
         }
-        if is_grouped || select.distinct.is_some() || !projection.order.is_empty() || !arrays.is_empty() {
-            inherited_order.clear();
-        }
+        order_windows(&mut windows, &input_order);
         plan = projection.having.take().into_iter().try_fold(plan, filter)?;
         plan = projection.qualify.take().into_iter().try_fold(with_windows(plan, windows)?, filter)?;
-        plan = expanded(plan, &arrays, false)?;
+        if !arrays.is_empty() {
+            let has_one_row = plan.max_rows() == Some(1);
+            let Elements { plan: elements, ordinal } = self.expanded(plan, &arrays, false)?;
+            let outer = if has_one_row { Scope::default() } else { input_scope };
+            input_order = input_order.nested(&outer, RowOrder::by_number(&ordinal, OrderUse::Result));
+            plan = elements;
+        }
+        self.select_list(plan, projection, input_order, select.distinct == Some(Distinct::Distinct))
+    }
 
+    /// Plans the select list and `DISTINCT`. Rows that tie in the `ORDER BY` stay in the order of the input.
+    fn select_list(
+        &mut self,
+        plan: LogicalPlan,
+        mut projection: Projection,
+        input_order: RowOrder,
+        is_distinct: bool,
+    ) -> Bound<Rows> {
         let mut values = Vec::new();
         let mut columns = Vec::new();
         for (name, value) in &projection.outputs {
@@ -172,25 +200,22 @@ impl<'a> Binder<'a> {
             });
             *key = column.typed();
         }
-        let is_distinct = select.distinct == Some(Distinct::Distinct);
         if is_distinct && values.len() > columns.len() {
             return error("for SELECT DISTINCT, ORDER BY expressions must appear in select list");
         }
-        let carried: std::collections::BTreeSet<_> =
-            inherited_order.iter().flat_map(|key| key.expr.column_refs()).collect();
+        let input_order = if is_distinct { RowOrder::default() } else { input_order };
         let named = values.iter().map(|(value, column)| value.expr.clone().alias(&column.id));
-        plan = project(plan, named.chain(carried.into_iter().cloned().map(Expr::Column)).collect())?;
-        let order = [self.sort_exprs(&projection.order)?, inherited_order].concat();
+        let mut plan =
+            project(plan, named.chain(input_order.columns().into_iter().map(Expr::Column)).collect())?;
+        let order = RowOrder::written(self.sort_exprs(&projection.order)?).then(input_order);
         if is_distinct {
-            plan = self.grouped(
-                plan,
-                &values.into_iter().map(|(_, column)| column).collect::<Vec<PlanColumn>>(),
-                &[],
-            )?;
+            let keys: Vec<PlanColumn> = values.into_iter().map(|(_, column)| column).collect();
+            plan = self.grouped(plan, &keys, &[])?;
         } else if !projection.distinct_on.is_empty() {
             let partition =
                 projection.distinct_on.into_iter().map(|key| self.equality_key(key)).collect::<Bound<_>>()?;
-            plan = self.first_rows(plan, row_number_udwf(), &Window::new(partition, order.clone()), 1)?;
+            plan =
+                self.first_rows(plan, row_number_udwf(), &Window::new(partition, order.keys.clone()), 1)?;
         }
         Ok(Rows { plan, columns, order })
     }
@@ -211,11 +236,9 @@ impl<'a> Binder<'a> {
             }
             _ => Vec::new(),
         };
-        if order
-            .iter()
-            .skip_while(|key| distinct_on.contains(&key.value))
-            .any(|key| distinct_on.contains(&key.value))
-        {
+        let leading: Vec<&Typed> =
+            order.iter().map(|key| &key.value).take_while(|key| distinct_on.contains(key)).collect();
+        if leading.len() < order.len() && distinct_on.iter().any(|key| !leading.contains(&key)) {
             return error("SELECT DISTINCT ON expressions must match initial ORDER BY expressions");
         }
         self.level().aliases.clone_from(&outputs);
@@ -227,16 +250,23 @@ impl<'a> Binder<'a> {
         };
         let having = condition(&select.having, Clause::Group, "HAVING")?;
         let qualify = condition(&select.qualify, Clause::Window, "QUALIFY")?;
-        self.level().clause = Clause::Row;
         Ok(Projection { outputs, order, distinct_on, having, qualify })
     }
 
     fn item(&mut self, item: &'a SelectItem) -> Bound<Vec<Output>> {
         match item {
-            SelectItem::UnnamedExpr(value) => Ok(vec![(column_name(value), self.expression(value)?)]),
-            SelectItem::ExprWithAlias { expr, alias } => {
-                Ok(vec![(alias.value.clone(), self.expression(expr)?)])
+            SelectItem::UnnamedExpr(ast::Expr::CompoundFieldAccess { root, access_chain })
+                if let [path @ .., AccessExpr::Dot(ast::Expr::Identifier(last))] = &access_chain[..]
+                    && last.value == ALL_FIELDS =>
+            {
+                let row = self.access(root, path)?;
+                self.fields(&row)
             }
+            SelectItem::UnnamedExpr(written) => {
+                let value = self.expression(written)?;
+                Ok(vec![(column_name(written, &self.json_arrows), value)])
+            }
+            SelectItem::ExprWithAlias { expr, alias } => Ok(vec![(spelled(alias), self.expression(expr)?)]),
             SelectItem::Wildcard(_) if self.level().scope.ranges.is_empty() => {
                 error("SELECT * with no tables specified is not valid")
             }
@@ -250,21 +280,19 @@ impl<'a> Binder<'a> {
             SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(range), options) => {
                 without_excluded(self.columns_of(&last_name(range))?, options)
             }
-            SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::Expr(row), _) => {
-                let row = self.expression(row)?;
-                let Some(SqlType::Struct(fields)) = row.kind.clone() else {
-                    return error(format!("type {} is not composite", row.type_name()));
-                };
-                let field = |position: usize| {
-                    Ok((
-                        fields[position].name.to_string(),
-                        self.copy(&row).and_then(|row| self.field_at(row, position))?,
-                    ))
-                };
-                (0..fields.len()).map(field).collect()
-            }
             other => unsupported(other),
         }
+    }
+
+    fn fields(&mut self, row: &Typed) -> Bound<Vec<Output>> {
+        let Some(SqlType::Struct(fields)) = &row.kind else {
+            return error(format!("type {} is not composite", row.type_name()));
+        };
+        let field = |position: usize| {
+            let copy = self.copy(row)?;
+            Ok((fields[position].name.to_string(), self.field_at(copy, position)?))
+        };
+        (0..fields.len()).map(field).collect()
     }
 
     fn output_or_expression(&mut self, expression: &'a ast::Expr, outputs: &[Output]) -> Bound<Typed> {

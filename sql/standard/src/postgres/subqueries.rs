@@ -41,6 +41,21 @@ pub(super) fn outer_columns(plan: &LogicalPlan) -> Bound<Vec<Column>> {
     Ok(found)
 }
 
+/// Returns the columns that an expression reads, also in its subqueries.
+pub(super) fn read_columns(expr: &Expr) -> Bound<Vec<String>> {
+    let mut plans = Vec::new();
+    expr.apply(|part| {
+        plans.extend(subquery_of(part).map(|subquery| Arc::clone(&subquery.subquery)));
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    let mut columns: Vec<String> = expr.column_refs().into_iter().map(|column| column.name.clone()).collect();
+    for plan in plans {
+        columns.extend(outer_columns(&plan)?.into_iter().map(|column| column.name));
+    }
+    columns.sort();
+    Ok(columns)
+}
+
 impl<'a> Binder<'a> {
     pub(super) fn subquery(&mut self, plan: LogicalPlan) -> Subquery {
         self.needs_operators = true;
@@ -94,8 +109,9 @@ impl<'a> Binder<'a> {
         let (rows, value) = self.single_column(query)?;
         let kind = one_dimensional(value.settled_kind())?;
         let (array, aggregates) = self.in_scope(Scope::default(), |binder| {
-            binder.level().input_order = rows.order;
-            Ok((binder.collect(value, &Clauses::default())?, std::mem::take(&mut binder.level().aggregates)))
+            let array = binder.listed(value, &Clauses::default())?;
+            binder.order_lists(&rows.order)?;
+            Ok((array, std::mem::take(&mut binder.level().aggregates)))
         })?;
         let plan = self.grouped(rows.plan, &[], &aggregates)?;
         let empty = Typed::literal(&Value::array(Vec::new()), kind.clone())?;

@@ -2,7 +2,7 @@
 
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{Expr, cast, lit};
-use tidemill_sql_core::exact::{Numeric, parse_text, timestamp, type_name};
+use tidemill_sql_core::exact::{Numeric, opaque, parse_text, timestamp, type_name};
 use tidemill_sql_core::schema::{SqlType, StructField};
 use tidemill_sql_core::value::{Decimal, Value};
 use tidemill_sql_postgres::{
@@ -11,6 +11,7 @@ use tidemill_sql_postgres::{
 
 use super::binder::{Binder, Bound, error};
 use super::function::PostgresFunction;
+use super::spelling::means;
 use crate::columns::{array, arrow_type, values_as};
 
 #[derive(Debug, Clone, PartialEq)]
@@ -101,6 +102,10 @@ impl Binder<'_> {
             result: result.clone(),
             time_zone: self.environment.query.settings.time_zone.clone(),
         };
+        let mut kinds = resolved.arguments.iter();
+        if matches!(result, SqlType::JSON | SqlType::JSONB) && kinds.any(opaque::has_composite) {
+            return error("a captured composite type cannot be converted to JSON; cast it to text");
+        }
         let compiled = resolved.compile()?;
         let constants: Vec<Option<Value>> = arguments.iter().map(Typed::constant).collect();
         if let Some(values) = constants.iter().cloned().collect::<Option<Vec<_>>>() {
@@ -117,6 +122,7 @@ impl Binder<'_> {
     /// Converts a value by a cast that is known to exist.
     pub(super) fn convert(&self, typed: Typed, to: &SqlType) -> Bound<Typed> {
         match (&typed.kind, to) {
+            (None, _) if let Some(time) = self.relative_time(&typed, to)? => self.convert(time, to),
             (None, _) => {
                 let value =
                     typed.untyped_text().map_or(Ok(Value::Null), |text| parse_text(text, to, &self.zone))?;
@@ -132,6 +138,21 @@ impl Binder<'_> {
             }
             _ => self.call(internal::CAST, vec![typed], to.clone()),
         }
+    }
+
+    /// Returns the time that a literal such as `'today'` stands for.
+    fn relative_time(&self, literal: &Typed, to: &SqlType) -> Bound<Option<Typed>> {
+        let is_time = matches!(widened(to), SqlType::Date | SqlType::EXACT_TIMESTAMP | SqlType::TIMESTAMPTZ);
+        let word = literal.untyped_text().filter(|_| is_time).map(|text| text.trim().to_ascii_lowercase());
+        let days = match word.as_deref() {
+            Some("now") => return self.current_time("now", &[]),
+            Some("yesterday") => -1,
+            Some("today") => 0,
+            Some("tomorrow") => 1,
+            _ => return Ok(None),
+        };
+        let today = self.current_time("current_date", &[])?;
+        today.map(|today| self.resolved("+", vec![today, Typed::integer(days)])).transpose()
     }
 
     /// Converts the value of a clause, if that needs no written cast.
@@ -226,7 +247,11 @@ impl Binder<'_> {
 
     pub(super) fn field(&self, row: Typed, name: &str) -> Bound<Typed> {
         let fields = if let Some(SqlType::Struct(fields)) = &row.kind { &fields[..] } else { &[] };
-        match fields.iter().position(|field| *field.name == *name) {
+        match fields
+            .iter()
+            .position(|field| *field.name == *name)
+            .or_else(|| fields.iter().position(|field| means(name, &field.name)))
+        {
             Some(position) => self.field_at(row, position),
             None => error(format!(
                 "the type {} has no field {name}",

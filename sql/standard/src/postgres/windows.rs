@@ -108,14 +108,6 @@ impl<'a> Binder<'a> {
         let Some(written) =
             specifications.first().and_then(|specification| specification.window_frame.as_ref())
         else {
-            if keys.is_empty() && self.level().aggregates.is_empty() && !self.level().input_order.is_empty() {
-                // The rows arrive in the order of the subquery, and the frame stays the whole partition.
-                return Ok(Window {
-                    order: self.level().input_order.clone(),
-                    ..Window::new(partition, Vec::new())
-                }
-                .with_peers_of(function));
-            }
             return Ok(Window::new(partition, self.sort_exprs(&keys)?));
         };
         let end = written.end_bound.as_ref().unwrap_or(&ast::WindowFrameBound::CurrentRow);
@@ -269,15 +261,5 @@ impl<'a> Binder<'a> {
             }
             _ => no_overload(&name, &arguments, ResolutionError::NoMatch),
         }
-    }
-}
-
-impl Window {
-    /// Drops an order that the user has not written if the function would take its ties for the peers.
-    fn with_peers_of(mut self, function: &str) -> Self {
-        if function.ends_with("rank") || function == "cume_dist" {
-            self.order.clear();
-        }
-        self
     }
 }

@@ -11,12 +11,15 @@ use datafusion::logical_expr::expr::SetQuantifier;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{
-    ColumnarValue, Expr, LogicalPlan, Operator, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
-    Subquery, Volatility,
+    Case, ColumnarValue, Expr, LogicalPlan, Operator, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl,
+    Signature, Subquery, Volatility, when,
 };
 use tidemill_sql_standard::PlanningBudget;
 
 use super::logical;
+
+/// The guard of a branch repeats the earlier conditions, so the number of guards is limited.
+const MAX_GUARDED_BRANCHES: usize = 16;
 
 /// The use of a subquery's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -113,6 +116,35 @@ fn call(
     .call(arguments))
 }
 
+fn has_subquery(expression: &Expr) -> bool {
+    expression.exists(|part| Ok(HiddenSubquery::of(part).is_some())).unwrap_or(true)
+}
+
+/// Passes NULLs to the subqueries in a branch of `CASE` for the rows that take another branch. A subquery is joined before
+/// the `CASE` is evaluated, and would otherwise fail for the values that the conditions exclude.
+fn guard_branches(mut case: Case) -> Result<Transformed<Expr>> {
+    let conditions: Vec<Expr> = case.when_then_expr.iter().map(|(when, _)| Expr::clone(when)).collect();
+    let results = case.when_then_expr.iter_mut().map(|(_, result)| result).chain(&mut case.else_expr);
+    let mut is_changed = false;
+    for (position, result) in results.enumerate().take(MAX_GUARDED_BRANCHES) {
+        let earlier = conditions[..position].iter().map(|condition| condition.clone().is_not_true());
+        let tests = earlier.chain(conditions.get(position).cloned()).filter(|test| !has_subquery(test));
+        let Some(is_taken) = tests.reduce(Expr::and) else { continue };
+        let guarded = std::mem::take(&mut **result).transform_up(|part| {
+            let count = HiddenSubquery::of(&part).map_or(0, |(subquery, _)| subquery.outer.len());
+            let (Expr::ScalarFunction(call), 1..) = (&part, count) else { return Ok(Transformed::no(part)) };
+            let mut arguments = call.args.clone();
+            for parameter in &mut arguments[..count] {
+                *parameter = when(is_taken.clone(), std::mem::take(parameter)).end()?;
+            }
+            Ok(Transformed::yes(call.func.call(arguments)))
+        })?;
+        is_changed |= guarded.transformed;
+        **result = guarded.data;
+    }
+    Ok(Transformed::new_transformed(Expr::Case(case), is_changed))
+}
+
 fn hide(expression: Expr, schema: &DFSchema, budget: &PlanningBudget) -> Result<Transformed<Expr>> {
     let (hidden, is_negated) = match expression {
         Expr::ScalarSubquery(subquery) => {
@@ -132,6 +164,7 @@ fn hide(expression: Expr, schema: &DFSchema, budget: &PlanningBudget) -> Result<
                 operator.ok_or_else(|| plan_datafusion_err!("ALL does not support {}", test.op))?;
             (call(test.subquery, SubqueryUsage::Any(operator), Some(*test.expr), schema, budget)?, is_all)
         }
+        Expr::Case(case) if case.expr.is_none() => return guard_branches(case),
         other => return Ok(Transformed::no(other)),
     };
     Ok(Transformed::yes(if is_negated { !hidden } else { hidden }))

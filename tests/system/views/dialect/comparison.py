@@ -13,7 +13,6 @@ from system.support.rest import RestClient
 from system.views.deployment import Deployment
 from system.views.oracle import await_idle
 
-OPTIONS = ["-Xtidemill.dialect=postgres"]
 TEXT = 25
 # Other types are reported as `text`, and their arrays as `text[]`.
 OWN_TYPES = "bool bytea int2 int4 int8 float4 float8 numeric bpchar uuid json jsonb date time timestamp timestamptz interval record"
@@ -93,7 +92,7 @@ class CapturedDatabase:
         self.tables = [table for (table,) in listed]
         for table in self.tables:
             create = f"CREATE SOURCE TABLE {table} WITH (KAFKA_TOPIC='{name}.public.{table}', FORMAT='DEBEZIUM_JSON')"
-            eventually(lambda create=create: self._own_result(deployment.sql, create))
+            eventually(lambda create=create: self.own_result(deployment.sql.connection, create))
         self.await_tables()
 
     def await_tables(self):
@@ -101,14 +100,14 @@ class CapturedDatabase:
             query = f"SELECT * FROM {table}"
             eventually(lambda query=query: self._compare(self.deployment.sql, query, query))
 
-    def _own_result(self, server, sql):
+    def own_result(self, connection, sql):
         try:
-            return result_of(server.connection, sql)
+            return result_of(connection, sql)
         except psycopg.Error as error:
             raise CheckFailed(str(error)) from None
 
     def _compare(self, server, own, query):
-        require_same(self._own_result(server, own), result_of(self.database, query))
+        require_same(self.own_result(server.connection, own), result_of(self.database, query))
 
     def create_view(self, query):
         name = f"view{next(self._numbers)}"
@@ -148,7 +147,7 @@ class CapturedDatabase:
 
 @contextmanager
 def captured(database, servers=1, has_registry=False):
-    with Deployment(servers=servers, options=OPTIONS, has_registry=has_registry) as deployment:
+    with Deployment(servers=servers, dialect=None, has_registry=has_registry) as deployment:
         yield CapturedDatabase(deployment, database)
     # A server has few slots.
     slots = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = current_database() AND NOT active"

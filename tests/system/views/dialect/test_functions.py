@@ -15,7 +15,7 @@ import psycopg
 from system.support.checks import CheckFailed
 from system.support.files import ROOT
 from system.views.deployment import Deployment, postgres
-from system.views.dialect.comparison import OPTIONS, Result, require_same, result_of
+from system.views.dialect.comparison import Result, require_same, result_of
 from system.views.dialect.values import VALUES, text_values
 
 ROUNDS = int(os.environ.get("ROUNDS", "12"))
@@ -76,7 +76,7 @@ class Functions(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.database = cls.enterClassContext(postgres())
-        cls.server = cls.enterClassContext(Deployment(options=OPTIONS)).sql.connection
+        cls.server = cls.enterClassContext(Deployment(dialect=None)).sql.connection
         cls.database.execute("SET statement_timeout = '2s'")
 
     def outcome(self, connection, expressions):

@@ -14,15 +14,19 @@ class Selection(unittest.TestCase):
     def in_shell(self, server, *options):
         return output_of(TIDEMILL, "sql", "--server", f"http://{server.addresses['sql']}", "-o", "jsonl", *options, "-e", f"{QUERY};").strip()
 
-    def test_the_postgres_port_can_have_its_own_dialect(self):
-        sql = self.enterContext(Deployment(options=["-Xtidemill.postgres.dialect=postgres"])).sql
+    def test_only_the_postgres_port_has_the_postgres_dialect_by_default(self):
+        sql = self.enterContext(Deployment(dialect=None)).sql
         self.assertEqual(sql.execute(QUERY).fetchall(), [(6,)])
         self.assertEqual(self.in_shell(sql), '{"N":5}')
         self.assertEqual(self.in_shell(sql, "--dialect", "postgres"), '{"N":6}')
         sql.execute("SET tidemill.dialect = ksqldb")
         self.assertEqual(sql.execute(QUERY).fetchall(), [(5,)])
 
-    def test_the_option_sets_the_default_of_a_server(self):
-        sql = self.enterContext(Deployment(options=["--dialect", "postgres", "-Xtidemill.postgres.dialect=ksqldb"])).sql
+    def test_the_port_follows_the_dialect_that_is_set_for_its_server(self):
+        sql = self.enterContext(Deployment(options=["--dialect", "ksqldb"], dialect=None)).sql
+        self.assertEqual(sql.execute(QUERY).fetchall(), [(5,)])
+
+    def test_the_port_can_have_its_own_dialect(self):
+        sql = self.enterContext(Deployment(options=["--dialect", "postgres"], dialect="ksqldb")).sql
         self.assertEqual(self.in_shell(sql), '{"N":6}')
         self.assertEqual(sql.execute(QUERY).fetchall(), [(5,)])

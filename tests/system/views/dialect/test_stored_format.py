@@ -9,7 +9,7 @@ from pathlib import Path
 
 from system.support.checks import eventually
 from system.views.deployment import Deployment, fixtures, postgres
-from system.views.dialect.comparison import OPTIONS, require_same, result_of
+from system.views.dialect.comparison import require_same, result_of
 from system.views.oracle import await_idle
 
 STORED = Path(__file__).with_name("stored")
@@ -42,7 +42,7 @@ def check(deployment, database):
 class StoredFormat(unittest.TestCase):
     def write(self, path):
         # The stored groups have a static member, which a new server must wait out.
-        with postgres() as database, Deployment(options=[*OPTIONS, "-Xksql.streams.session.timeout.ms=6000"]) as deployment:
+        with postgres() as database, Deployment(dialect=None, options=["-Xksql.streams.session.timeout.ms=6000"]) as deployment:
             database.execute(f"CREATE TABLE t ({COLUMNS})")
             deployment.sql.execute(f"CREATE TABLE t ({COLUMNS}) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=2)")
             change(deployment, database, INSERT)
@@ -54,7 +54,7 @@ class StoredFormat(unittest.TestCase):
 
     def test_stored_views_retract_their_stored_rows(self):
         for fixture in fixtures(STORED, self.write):
-            with self.subTest(fixture.name), postgres() as database, Deployment(options=OPTIONS, stored=fixture) as deployment:
+            with self.subTest(fixture.name), postgres() as database, Deployment(dialect=None, stored=fixture) as deployment:
                 database.execute(f"CREATE TABLE t ({COLUMNS}); {INSERT}")
                 check(deployment, database)
                 change(deployment, database, "DELETE FROM t WHERE id % 4 = 0")

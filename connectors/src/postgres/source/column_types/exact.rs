@@ -40,6 +40,18 @@ impl ColumnTypes {
         }
     }
 
+    /// Returns the name of the composite type that a type is, or is a domain or array of.
+    pub(crate) fn composite_of(&self, id: u32) -> Option<&str> {
+        let PostgresType { name, kind } = self.known.get(&id)?;
+        match kind {
+            TypeKind::Other => Some(name),
+            TypeKind::Domain { base: inner, .. } | TypeKind::Array { element: inner, .. } => {
+                self.composite_of(*inner)
+            }
+            TypeKind::Base | TypeKind::Enum(_) => None,
+        }
+    }
+
     /// Returns a type in SQL, with its modifier. A domain becomes its base type, and an enum or composite `text`.
     pub(crate) fn exact_name(&self, id: u32, modifier: i32) -> String {
         let Some(PostgresType { name, kind }) = self.known.get(&id) else { return "text".to_owned() };

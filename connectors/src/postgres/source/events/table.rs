@@ -10,7 +10,7 @@ use tidemill_connect_api::COLUMN_NUMBER_PARAMETER;
 use tidemill_connect_api::GENERATED_PARAMETER;
 use tidemill_connect_api::TYPE_PARAMETER;
 use tidemill_connect_api::UNIQUE_PARAMETER;
-use tidemill_connect_api::{ENUM_LABELS_PARAMETER, ENUM_PARAMETER};
+use tidemill_connect_api::{COMPOSITE_PARAMETER, ENUM_LABELS_PARAMETER, ENUM_PARAMETER};
 use tidemill_connect_api::{Field, Placeholder, Schema, SchemaKind, Value};
 
 use super::envelope;
@@ -325,6 +325,9 @@ fn exactly_typed(schema: Schema, column: &ColumnDefinition, types: &ColumnTypes)
         if labels.iter().any(|label| label.contains(',')) {
             schema = schema.parameter(ENUM_LABELS_PARAMETER, serde_json::Value::from(labels).to_string());
         }
+    }
+    if let Some(name) = types.composite_of(column.type_id) {
+        schema = schema.parameter(COMPOSITE_PARAMETER, name);
     }
     if let Some(number) = column.number {
         schema = schema.parameter(COLUMN_NUMBER_PARAMETER, number.to_string());

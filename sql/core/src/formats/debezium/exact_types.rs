@@ -2,13 +2,18 @@
 
 use std::sync::Arc;
 
-use tidemill_connect_api::{ENUM_LABELS_PARAMETER, ENUM_PARAMETER, LogicalType, TYPE_PARAMETER, TimeUnit};
+use tidemill_connect_api::{
+    COMPOSITE_PARAMETER, ENUM_LABELS_PARAMETER, ENUM_PARAMETER, LogicalType, TYPE_PARAMETER, TimeUnit,
+};
 
 use super::schema::{ConnectSchema, sql_name};
+use crate::exact::opaque::{COMPOSITE, HSTORE, MONEY};
 use crate::schema::{Column, EnumType, ExactType, SqlType};
 
-/// The captured types that compare as text does. `text` also stands for a composite.
+/// The captured types that compare as text does.
 const TEXT_TYPES: [&str; 4] = ["text", "varchar", "name", "bytea"];
+/// The captured types that a change event gives the schema of a type with other operators.
+const DISGUISED_TYPES: [&str; 4] = [HSTORE, MONEY, "bit", "varbit"];
 
 /// Gives the columns that ksqlDB's rules infer their exact types. The row describes a key column better than the key does.
 pub(super) fn exact_columns(columns: &[Column], value: &ConnectSchema) -> Vec<Column> {
@@ -34,6 +39,8 @@ fn exact_type(schema: &ConnectSchema, column: &ConnectSchema) -> Option<SqlType>
             return exact_type(schema.items.as_ref()?, column)
                 .map(|element| SqlType::Array(Box::new(element)));
         }
+        (_, kind) if kind != "map" && DISGUISED_TYPES.contains(&name) => ExactType::Opaque(name.into()),
+        _ if column.parameters.contains_key(COMPOSITE_PARAMETER) => ExactType::Opaque(COMPOSITE.into()),
         (_, "int16") => ExactType::Smallint,
         (_, "float" | "float32") => ExactType::Real,
         (Some(LogicalType::VariableDecimal), _) => ExactType::Numeric,

@@ -145,6 +145,16 @@ pub fn field_name(name: &str) -> String {
     }
 }
 
+/// Returns whether [`field_name`] changes a name. If Postgres has such a name, the catalog loses its case.
+pub fn is_upper_case(name: &str) -> bool {
+    name.bytes().any(|byte| byte.is_ascii_uppercase()) && !name.bytes().any(|byte| byte.is_ascii_lowercase())
+}
+
+/// Returns an upper-case name without its double quotes, which keep its case within a query.
+pub fn unquoted_name(name: &str) -> Option<&str> {
+    name.strip_prefix('"')?.strip_suffix('"').filter(|inner| is_upper_case(inner))
+}
+
 /// Infers the columns, key columns first, and their logical types from a record's schemas.
 ///
 /// # Errors

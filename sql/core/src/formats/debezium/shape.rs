@@ -8,7 +8,7 @@ use tidemill_registry_client::{RecordError, RegistryClient, SchemaType, Side};
 
 use super::exact_types::exact_columns;
 use super::schema::ConnectSchema;
-use super::{ColumnTypes, Payload, fits, infer_avro_columns, infer_columns, object};
+use super::{ColumnTypes, Payload, fits, infer_avro_columns, infer_columns, is_upper_case, object};
 use crate::Dialect;
 use crate::formats::FormatError;
 use crate::formats::registered::{reading, with_registry};
@@ -22,6 +22,8 @@ pub struct RecordShape {
     /// The same columns in the `postgres` dialect.
     pub exact_columns: Vec<Column>,
     pub types: ColumnTypes,
+    /// The names of the fields that are in upper case, which the catalog takes for unquoted names.
+    pub upper_case_names: Vec<String>,
     pub is_preset: bool,
     /// Whether the table had these columns when the record was written. A repair writes its deletes with the schemas
     /// of old records, and a single value can make its column text.
@@ -66,10 +68,12 @@ impl RecordShape {
         operation: Option<&str>,
     ) -> Self {
         let has_row = !schema.is_envelope() || !matches!(operation, Some("d" | "t"));
+        let names = schema.row().fields.iter().map(|field| field.field.clone());
         Self {
             exact_columns: exact_columns(&columns, schema),
             columns,
             types,
+            upper_case_names: names.filter(|name| is_upper_case(name)).collect(),
             timestamp: 0,
             is_preset: schema.has_column_with(TYPE_PARAMETER),
             is_current: has_row && !schema.has_column_with(AS_TEXT_PARAMETER),

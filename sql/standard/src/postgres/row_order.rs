@@ -1,0 +1,149 @@
+//! The order in which Postgres produces rows that no `ORDER BY` sorts.
+//!
+//! The manual promises none, but applications rely on it: `ARRAY(SELECT unnest(a))` is `a`, and the first input of a
+//! `UNION ALL` comes first. Views and DataFusion keep no order, so such rows are numbered, and the numbers are sort keys.
+
+use std::collections::BTreeSet;
+
+use datafusion::common::{Column, ScalarValue};
+use datafusion::logical_expr::{Expr, ExprSchemable, SortExpr, WindowFrameUnits, ident, lit};
+use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_postgres::{KeyNeed, key_need};
+
+use super::binder::{Binder, Bound, PlanColumn};
+use super::query::Rows;
+use super::scope::{Deferred, Scope};
+use super::typed::Typed;
+use crate::columns::sql_type;
+
+/// What follows an order. Each value includes the earlier ones.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum OrderUse {
+    /// Aggregates, window functions and `DISTINCT ON`, which hold their rows anyway.
+    #[default]
+    Groups,
+    Limit,
+    /// The result of a batch query is sorted too, which takes memory for all its rows.
+    Result,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct RowOrder {
+    pub(super) keys: Vec<SortExpr>,
+    /// The number of leading keys that the `ORDER BY` of the query itself has.
+    pub(super) written: usize,
+    pub(super) usage: OrderUse,
+}
+
+impl RowOrder {
+    pub(super) fn written(keys: Vec<SortExpr>) -> Self {
+        Self { written: keys.len(), keys, usage: OrderUse::Result }
+    }
+
+    pub(super) fn by_number(number: &PlanColumn, usage: OrderUse) -> Self {
+        Self { keys: vec![number.expr().sort(true, false)], written: 0, usage }
+    }
+
+    /// Returns the keys if the order has this use.
+    pub(super) fn keys_for(&self, usage: OrderUse) -> Vec<SortExpr> {
+        if self.usage >= usage { self.keys.clone() } else { Vec::new() }
+    }
+
+    /// Appends the order among the rows that tie.
+    pub(super) fn then(mut self, next: Self) -> Self {
+        if self.keys.is_empty() {
+            return Self { written: 0, ..next };
+        }
+        self.keys.extend(next.keys);
+        self
+    }
+
+    /// Returns the order of the rows that a function or `LATERAL` subquery yields, in the order `inner`, for each row of
+    /// `outer`. The primary keys keep the rows for one outer row together.
+    pub(super) fn nested(self, outer: &Scope, inner: Self) -> Self {
+        if outer.ranges.is_empty() {
+            return self.then(inner);
+        }
+        let by_keys = Self { keys: primary_keys(outer), ..Self::default() };
+        self.then(by_keys).then(Self { usage: OrderUse::Groups, ..inner })
+    }
+
+    /// Returns the columns that the keys read.
+    pub(super) fn columns(&self) -> BTreeSet<Column> {
+        self.keys.iter().flat_map(|key| key.expr.column_refs()).cloned().collect()
+    }
+}
+
+fn primary_keys(scope: &Scope) -> Vec<SortExpr> {
+    scope.ranges.iter().flat_map(|range| &range.key).map(|id| ident(id).sort(true, false)).collect()
+}
+
+/// Makes the window functions without `ORDER BY` see the rows in the order of their input. A ranking or a frame of peers
+/// keeps its lack of order, in which all rows tie.
+pub(super) fn order_windows(windows: &mut [Deferred], input: &RowOrder) {
+    for window in windows {
+        if let Expr::WindowFunction(call) = &mut window.call
+            && call.params.order_by.is_empty()
+            && call.params.window_frame.units == WindowFrameUnits::Rows
+            && !["rank", "dense_rank", "percent_rank", "cume_dist"].contains(&call.fun.name())
+        {
+            call.params.order_by.clone_from(&input.keys);
+        }
+    }
+}
+
+impl Binder<'_> {
+    /// Gives one order to the aggregates that list their values and have no `ORDER BY`, so that their lists line up. It is
+    /// that of the input, then that of its primary keys, and then, if those do not identify a row, that of all the values.
+    pub(super) fn order_lists(&mut self, input: &RowOrder) -> Bound<()> {
+        let lists = std::mem::take(&mut self.level().unordered_lists);
+        let scope = &self.level().scope;
+        let mut keys = [input.keys.clone(), primary_keys(scope)].concat();
+        if lists.len() > 1 && scope.ranges.iter().any(|range| range.key.is_empty()) {
+            for list in &lists {
+                keys.push(self.any_order_key(list.element.clone())?.sort(true, false));
+            }
+        }
+        let is_list = |call: &&mut Deferred| lists.iter().any(|list| list.result == call.column.expr());
+        for aggregate in self.level().aggregates.iter_mut().filter(is_list) {
+            if let Expr::AggregateFunction(call) = &mut aggregate.call {
+                call.params.order_by.clone_from(&keys);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a key that separates different values, also of a type without an order.
+    fn any_order_key(&self, value: Typed) -> Bound<Expr> {
+        match key_need(&value.settled_kind()) {
+            KeyNeed::NoKey => Ok(self.convert(value, &SqlType::String)?.expr),
+            _ => self.order_key(value),
+        }
+    }
+
+    /// Returns the order of a `UNION ALL`, and adds its columns to the `values` that each input selects. The first is the
+    /// number of the input. Each key of an input follows, and is NULL in the other input.
+    pub(super) fn concatenated_order(
+        &mut self,
+        inputs: [&Rows; 2],
+        values: &mut [Vec<Expr>; 2],
+    ) -> Bound<RowOrder> {
+        let is_small_or_sorted =
+            |input: &&Rows| input.plan.max_rows().is_some() || input.order.usage == OrderUse::Result;
+        let usage = if inputs.iter().any(is_small_or_sorted) { OrderUse::Result } else { OrderUse::Limit };
+        let number = self.new_column("INPUT", SqlType::Integer);
+        let mut order = RowOrder::by_number(&number, usage);
+        values[0].push(lit(0).alias(&number.id));
+        values[1].push(lit(1).alias(&number.id));
+        for (own, input) in inputs.into_iter().enumerate() {
+            for key in &input.order.keys {
+                let data_type = key.expr.get_type(input.plan.schema())?;
+                let column = self.new_column("KEY", sql_type(&data_type).unwrap_or(SqlType::Bytes));
+                values[own].push(key.expr.clone().alias(&column.id));
+                values[1 - own].push(lit(ScalarValue::try_from(&data_type)?).alias(&column.id));
+                order.keys.push(key.with_expr(column.expr()));
+            }
+        }
+        Ok(order)
+    }
+}
