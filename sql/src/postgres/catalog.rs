@@ -1,6 +1,7 @@
 //! Answers the catalog queries of psql's `\d`, `\dt`, `\dv` and `\dm`. They are recognised by their start; other catalog queries are rejected.
 
 use regex_automata::meta::Regex;
+use tidemill_sql_core::Dialect;
 use tidemill_sql_ksql::ast::SourceKind;
 use tidemill_sql_ksql::catalog::{Catalog, Source};
 use tidemill_sql_ksql::parser::token_texts;
@@ -26,7 +27,7 @@ pub(super) struct Relation<'a> {
 
 impl<'a> Relation<'a> {
     /// Returns the relations, ordered by name.
-    pub(super) fn all(catalog: &'a Catalog) -> impl Iterator<Item = Self> {
+    pub(super) fn all(catalog: &'a Catalog, dialect: Dialect) -> impl Iterator<Item = Self> {
         let views = catalog.plain_views().map(|view| Self {
             name: &view.name,
             kind: "v",
@@ -34,15 +35,16 @@ impl<'a> Relation<'a> {
             columns: view
                 .columns
                 .iter()
-                .map(|column| [shown_name(&column.name), type_name(&column.kind)])
+                .map(|column| [shown_name(&column.name), type_name(&column.kind, dialect)])
                 .collect(),
         });
-        let mut all: Vec<Self> = catalog.sources().map(|source| Self::of(source)).chain(views).collect();
+        let mut all: Vec<Self> =
+            catalog.sources().map(|source| Self::of(source, dialect)).chain(views).collect();
         all.sort_by_key(|relation| relation.name);
         all.into_iter()
     }
 
-    fn of(source: &'a Source) -> Self {
+    fn of(source: &'a Source, dialect: Dialect) -> Self {
         let shown =
             source.schema.key().chain(source.schema.value()).filter(|column| !source.is_hidden(&column.name));
         Self {
@@ -53,7 +55,9 @@ impl<'a> Relation<'a> {
                 SourceKind::Stream => "stream",
                 SourceKind::Table => "table",
             },
-            columns: shown.map(|column| [shown_name(&column.name), type_name(&column.kind)]).collect(),
+            columns: shown
+                .map(|column| [shown_name(&column.name), type_name(&column.kind, dialect)])
+                .collect(),
         }
     }
 
@@ -86,7 +90,7 @@ fn selected_names(text: &str) -> Vec<String> {
 }
 
 /// Returns the relations that meet the conditions of a query.
-fn relations<'a>(text: &str, catalog: &'a Catalog) -> Result<Vec<Relation<'a>>> {
+fn relations<'a>(text: &str, dialect: Dialect, catalog: &'a Catalog) -> Result<Vec<Relation<'a>>> {
     let pattern = |column: &str| {
         let written =
             between(text, &format!("{column} OPERATOR(pg_catalog.~) "), " COLLATE").unwrap_or_default();
@@ -107,13 +111,13 @@ fn relations<'a>(text: &str, catalog: &'a Catalog) -> Result<Vec<Relation<'a>>> 
             && kinds.is_none_or(|kinds| kinds.contains(relation.kind))
             && id.is_none_or(|id| id == relation.oid())
     };
-    Ok(Relation::all(catalog).filter(is_meant).collect())
+    Ok(Relation::all(catalog, dialect).filter(is_meant).collect())
 }
 
-pub(super) fn answer(query: &str, catalog: &Catalog) -> Result<Portal> {
+pub(super) fn answer(query: &str, dialect: Dialect, catalog: &Catalog) -> Result<Portal> {
     let text = query.split_whitespace().collect::<Vec<_>>().join(" ");
     let mut names = selected_names(&text);
-    let relations = relations(&text, catalog)?;
+    let relations = relations(&text, dialect, catalog)?;
     let row = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect::<Vec<_>>();
     let each = |cells: &dyn Fn(&Relation<'_>) -> Vec<String>| relations.iter().map(cells).collect::<Vec<_>>();
     let starts = |start: &str| text.get(..start.len()).is_some_and(|first| first.eq_ignore_ascii_case(start));

@@ -24,7 +24,7 @@ use tidemill_sql_ksql::parser::split_statements;
 use tokio::time::timeout;
 
 use super::error::{Error, LIMIT_EXCEEDED, PROTOCOL_VIOLATION, Result, SYNTAX, UNKNOWN_NAME, UNSUPPORTED};
-use super::parameters::Notation;
+use super::parameters::{Notation, Parameter};
 use super::portal::{Formats, Portal};
 use super::session::Session;
 use super::statement::{self, Statement};
@@ -199,7 +199,7 @@ impl Connection {
         let notation = Notation::of(text, self.session.dialect());
         let values = bind.parameters.iter().zip(types).enumerate();
         let literals = values.map(|(index, (value, oid))| {
-            let literal = parameters::literal(value.as_deref(), *oid, formats.is_binary(index), notation);
+            let literal = Parameter::new(value.as_deref(), *oid, formats.is_binary(index), notation);
             literal.ok_or_else(|| parameters::invalid(index, *oid))
         });
         let statement =
@@ -222,7 +222,8 @@ impl Connection {
     async fn describe_statement(&mut self, describe: &Describe) -> Result {
         let PreparedStatement { text, types } = self.prepared(describe.name.as_ref())?;
         let notation = Notation::of(text, self.session.dialect());
-        let literals: Vec<String> = types.iter().map(|oid| parameters::placeholder(*oid, notation)).collect();
+        let literals: Vec<Parameter> =
+            types.iter().map(|oid| parameters::placeholder(*oid, notation)).collect();
         let statement = Statement::read(text, &literals, self.session.dialect())?;
         let types = types.iter().map(|oid| if *oid == 0 { encoding::TEXT } else { *oid }).collect();
         let description = match statement.returns_rows() {

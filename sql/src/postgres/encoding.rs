@@ -4,6 +4,7 @@
 
 use bytes::{BufMut, BytesMut};
 use pgwire::messages::data::FieldDescription;
+use tidemill_sql_core::Dialect;
 use tidemill_sql_core::exact::{self, Interval, TimeZone, timestamp, to_text};
 use tidemill_sql_core::formats::debezium::field_name;
 use tidemill_sql_core::formats::response_json;
@@ -117,7 +118,23 @@ pub(super) enum Encoding {
     Postgres(TimeZone),
 }
 
+/// Returns whether a type is a struct with named fields, or an array of one. A row constructor names them `F1`, `F2`, ...
+fn has_named_fields(kind: &SqlType) -> bool {
+    match kind {
+        SqlType::Array(element) => has_named_fields(element),
+        SqlType::Struct(fields) => {
+            !exact::opaque::is_point(fields) && fields.first().is_some_and(|first| &*first.name != "F1")
+        }
+        _ => false,
+    }
+}
+
 impl Encoding {
+    /// A `STRUCT` is JSON in both dialects, because a record would lose the names of its fields.
+    pub(super) fn of_column(&self, column: &SelectedColumn) -> Self {
+        if has_named_fields(&column.kind) && !column.has_rows { Self::Ksqldb } else { self.clone() }
+    }
+
     pub(super) fn column_name(&self, column: &SelectedColumn) -> String {
         match self {
             Self::Ksqldb => shown_name(&column.name),
@@ -196,8 +213,9 @@ pub(super) fn put_cell(output: &mut BytesMut, cell: Option<Vec<u8>>) {
     output.extend_from_slice(&cell.unwrap_or_default());
 }
 
-pub(super) fn type_name(kind: &SqlType) -> String {
+pub(super) fn type_name(kind: &SqlType, dialect: Dialect) -> String {
     match (kind, postgres_type(kind)) {
+        (SqlType::Array(_), _) if !dialect.is_ksqldb() && !has_named_fields(kind) => exact::type_name(kind),
         (SqlType::Decimal { precision, scale }, _) => format!("numeric({precision},{scale})"),
         _ if kind.has_exact_type() => exact::type_name(kind),
         (_, (JSON, ..)) => format!("json ({kind})"),

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use serde_json::{Map, Value as Json};
+use tidemill_sql_core::Dialect;
 use tidemill_sql_ksql::catalog::Catalog;
 
 use super::catalog::Relation;
@@ -17,7 +18,7 @@ pub(super) fn warnings(response: &StatementResponse) -> Vec<String> {
 }
 
 /// Returns the result of `SHOW`, `DESCRIBE` or `EXPLAIN`.
-pub(super) fn listing(response: Option<&StatementResponse>, catalog: &Catalog) -> Portal {
+pub(super) fn listing(response: Option<&StatementResponse>, catalog: &Catalog, dialect: Dialect) -> Portal {
     let Some(response) = response else { return empty_listing() };
     match &response.entity {
         Entity::QueryDescription { query_description } => {
@@ -28,7 +29,9 @@ pub(super) fn listing(response: Option<&StatementResponse>, catalog: &Catalog) -
             names(&["name", "statement"]),
             [vec![Some(name.clone()), Some(statement.clone())]],
         ),
-        Entity::SourceDescription { source_description } => source_listing(source_description, catalog),
+        Entity::SourceDescription { source_description } => {
+            source_listing(source_description, catalog, dialect)
+        }
         Entity::Streams { streams: sources } | Entity::Tables { tables: sources } => row_per_item(sources),
         Entity::Views { views } => row_per_item(views),
         Entity::MaterializedViews { views } => row_per_item(views),
@@ -55,8 +58,8 @@ pub(super) fn listing(response: Option<&StatementResponse>, catalog: &Catalog) -
 }
 
 /// Lists the columns of a source, or its whole description after `EXTENDED`.
-fn source_listing(description: &SourceDescription, catalog: &Catalog) -> Portal {
-    match Relation::all(catalog).find(|relation| *relation.name == description.name) {
+fn source_listing(description: &SourceDescription, catalog: &Catalog, dialect: Dialect) -> Portal {
+    match Relation::all(catalog, dialect).find(|relation| *relation.name == description.name) {
         Some(relation) if !description.extended => {
             let rows = relation.columns.into_iter().map(|column| column.map(Some).into());
             Portal::listing(names(&["column", "type"]), rows)

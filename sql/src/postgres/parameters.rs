@@ -116,17 +116,47 @@ fn exact_text(bytes: &[u8], oid: u32) -> Option<String> {
 }
 
 /// Returns a literal of a type, for planning a statement whose parameters are not known yet.
-pub(super) fn placeholder(oid: u32, notation: Notation) -> String {
-    if notation == Notation::Postgres {
-        return literal(None, oid, false, notation).unwrap_or_default();
-    }
+pub(super) fn placeholder(oid: u32, notation: Notation) -> Parameter {
     let zeros = |count: usize| literal(Some(&[0; 8][..count]), oid, true, notation);
-    let typed = [1, 2, 4, 8].into_iter().filter(|_| !STRINGS.contains(&oid)).find_map(zeros);
-    typed.unwrap_or_else(|| quoted("0"))
+    let typed = match notation {
+        Notation::Postgres => literal(None, oid, false, notation),
+        _ => [1, 2, 4, 8].into_iter().filter(|_| !STRINGS.contains(&oid)).find_map(zeros),
+    };
+    Parameter { literal: typed.unwrap_or_else(|| quoted("0")), integer_type: None }
 }
 
-/// Returns `None` if the value is invalid or its type is not supported.
-pub(super) fn literal(value: Option<&[u8]>, oid: u32, is_binary: bool, notation: Notation) -> Option<String> {
+/// The text that replaces a parameter.
+#[derive(Debug, Clone)]
+pub(super) struct Parameter {
+    pub(super) literal: String,
+    /// The type of an integer. It has no cast yet, because a lookup and `LIMIT` need a plain constant.
+    pub(super) integer_type: Option<String>,
+}
+
+impl Parameter {
+    /// Returns `None` if the value is invalid or its type is not supported.
+    pub(super) fn new(value: Option<&[u8]>, oid: u32, is_binary: bool, notation: Notation) -> Option<Self> {
+        let is_integer =
+            value.is_some() && notation == Notation::Postgres && matches!(oid, INT2 | INT4 | INT8);
+        Some(Self {
+            literal: literal(value, oid, is_binary, notation)?,
+            integer_type: cast_name(oid).filter(|_| is_integer),
+        })
+    }
+
+    /// Returns the text for a parameter between two tokens in upper case. Where it is a whole operand of `=` or a count of
+    /// rows, its type makes no difference.
+    pub(super) fn between(&self, previous: &str, next: &str) -> String {
+        let is_whole = ["=", "LIMIT", "OFFSET", "FIRST", "NEXT"].contains(&previous)
+            && ["", ")", "AND", "LIMIT", "OFFSET", "ROW", "ROWS"].contains(&next);
+        match &self.integer_type {
+            Some(kind) if !is_whole => format!("CAST({} AS {kind})", quoted(&self.literal)),
+            _ => self.literal.clone(),
+        }
+    }
+}
+
+fn literal(value: Option<&[u8]>, oid: u32, is_binary: bool, notation: Notation) -> Option<String> {
     let exact = cast_name(oid).filter(|_| notation == Notation::Postgres);
     let Some(bytes) = value else {
         return Some(exact.map_or_else(|| "NULL".to_owned(), |kind| format!("CAST(NULL AS {kind})")));
@@ -134,7 +164,6 @@ pub(super) fn literal(value: Option<&[u8]>, oid: u32, is_binary: bool, notation:
     let decode = if notation == Notation::Ksqldb { binary_to_text } else { exact_text };
     let text = if is_binary { decode(bytes, oid)? } else { String::from_utf8(bytes.to_vec()).ok()? };
     let cast = |text: &str, kind: &str| format!("CAST({} AS {kind})", quoted(text));
-    // An integer stays a plain constant, so that a lookup is still recognized.
     if let Some(kind) = exact.filter(|_| !matches!(oid, INT2 | INT4 | INT8)) {
         return Some(cast(&text, &kind));
     }

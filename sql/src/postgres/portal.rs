@@ -20,7 +20,6 @@ use super::encoding::{self, Encoding};
 use super::error::{Error, INVALID_VALUE, Result, warning};
 use super::wire::Wire;
 use crate::server::{Request, ResponseEnd, RowStream, Rows};
-use crate::session::Session;
 
 const ROWS_PER_FLUSH: usize = 100;
 /// How often a query that waits for rows is checked for new warnings.
@@ -53,7 +52,7 @@ struct Query {
 pub(super) struct Portal {
     names: Vec<String>,
     kinds: Vec<SqlType>,
-    /// That of each column. A listing has none.
+    /// That of each column of a query.
     encodings: Vec<Encoding>,
     listed: VecDeque<Row>,
     query: Option<Query>,
@@ -82,27 +81,19 @@ impl Portal {
         }
     }
 
-    /// A `STRUCT` of ksqlDB is JSON in both dialects, because a record would lose the names of its fields.
-    pub(super) fn of_query(
-        stream: RowStream,
-        request: &Request,
-        encoding: &Encoding,
-        session: &Session,
-    ) -> Self {
+    pub(super) fn of_query(stream: RowStream, request: &Request, encoding: &Encoding) -> Self {
         let is_push = stream.end == ResponseEnd::FinalMessage;
         let marks_deletes = is_push && stream.is_table;
         let shown =
             |kind: &SqlType| if let Encoding::Ksqldb = encoding { kind.in_ksqldb() } else { kind.clone() };
         let arriving = stream.columns.iter().map(|column| column.kind.clone()).collect();
         let columns = stream.columns.iter().map(|column| (encoding.column_name(column), shown(&column.kind)));
-        let (names, kinds): (_, Vec<SqlType>) =
+        let (names, kinds) =
             columns.chain(marks_deletes.then(|| (DELETED.to_owned(), SqlType::Boolean))).unzip();
         let tallies = [&request.tally, &request.inherited].map(Arc::clone);
-        let of_column =
-            |kind| if session.is_ksqldb_struct(kind) { Encoding::Ksqldb } else { encoding.clone() };
         Self {
             names,
-            encodings: kinds.iter().map(of_column).collect(),
+            encodings: stream.columns.iter().map(|column| encoding.of_column(column)).collect(),
             kinds,
             query: Some(Query { rows: Rows::of(stream), is_push, marks_deletes, kinds: arriving, tallies }),
             ..Self::default()

@@ -187,9 +187,11 @@ impl Session {
                 }
                 Ok(portal)
             }
-            Statement::Catalog(text) => {
-                catalog::answer(text, instance.commands.session(&self.request("").await?).catalog())
-            }
+            Statement::Catalog(text) => catalog::answer(
+                text,
+                self.dialect(),
+                instance.commands.session(&self.request("").await?).catalog(),
+            ),
             Statement::Query(text) | Statement::Copy(text) => {
                 let mut portal = self.query(text, client_token).await?;
                 portal.is_copy = matches!(statement, Statement::Copy(_));
@@ -206,7 +208,7 @@ impl Session {
                         }
                         Portal::done(tag)
                     }
-                    _ => entities::listing(executed.responses.first(), session.catalog()),
+                    _ => entities::listing(executed.responses.first(), session.catalog(), self.dialect()),
                 };
                 portal.warnings =
                     executed.responses.iter().flat_map(entities::warnings).chain(executed.warnings).collect();
@@ -246,9 +248,7 @@ impl Session {
             blocking(move || instance.queries.query(&request)).await?
         };
         match output {
-            QueryOutput::Rows(stream) => {
-                Ok(Portal::of_query(*stream, &request, &encoding, &self.server.instance.commands.current()))
-            }
+            QueryOutput::Rows(stream) => Ok(Portal::of_query(*stream, &request, &encoding)),
             QueryOutput::Lines(_) => Err(Error::new(INTERNAL, "the statement is not a query")),
         }
     }

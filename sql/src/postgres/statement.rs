@@ -5,6 +5,7 @@ use tidemill_sql_core::Dialect;
 use tidemill_sql_ksql::parser::token_texts;
 
 use super::error::{Error, LIMIT_EXCEEDED, Result, SYNTAX, UNSUPPORTED};
+use super::parameters::Parameter;
 use crate::server::{MAX_BODY_BYTES, begins_query};
 
 /// A statement by the component that executes it. Text for the engine ends with a semicolon.
@@ -49,7 +50,7 @@ fn unquoted(token: &str) -> String {
 
 impl Statement {
     /// Reads one statement. `parameters` has the literals for `$1`, `$2`, ...
-    pub(super) fn read(text: &str, parameters: &[String], dialect: Dialect) -> Result<Self> {
+    pub(super) fn read(text: &str, parameters: &[Parameter], dialect: Dialect) -> Result<Self> {
         let tokens: Vec<(usize, &str)> =
             token_texts(text).into_iter().filter(|(_, token)| *token != ";").collect();
         let upper: Vec<String> = tokens.iter().map(|(_, token)| token.to_ascii_uppercase()).collect();
@@ -155,7 +156,7 @@ pub(super) fn parameter_count(text: &str) -> usize {
 fn rewrite(
     text: &str,
     tokens: &[(usize, &str)],
-    parameters: &[String],
+    parameters: &[Parameter],
     dialect: Option<Dialect>,
 ) -> Result<String> {
     let is_folded = |name: &&str| {
@@ -177,23 +178,18 @@ fn rewrite(
             .filter(|_| dialect.is_some())
             .filter(is_folded);
         keeps_schemas |= is_postgres
-            && previous == "WITH"
+            && ["WITH", "RECURSIVE"].contains(&&*previous)
             && rest.get(1).is_some_and(|(_, next)| next.eq_ignore_ascii_case("AS") || *next == "(");
         let follows_keyword =
             ["FROM", "JOIN", "INTO", "VIEW", "TABLE", "STREAM", "EXISTS"].contains(&&*previous);
-        previous = token.to_ascii_uppercase();
         let (replacement, count) = match (parameter(rest), rest.get(1)) {
             (Some(number), _) => {
-                let literal = usize::from(number).checked_sub(1).and_then(|index| parameters.get(index));
+                let given = usize::from(number).checked_sub(1).and_then(|index| parameters.get(index));
+                let given =
+                    given.ok_or_else(|| Error::new(SYNTAX, format!("there is no parameter ${number}")))?;
+                let next = rest.get(2).map(|(_, next)| next.to_ascii_uppercase()).unwrap_or_default();
                 // The spaces keep a minus sign from starting a comment, and a string from joining its neighbour.
-                (
-                    format!(
-                        " {} ",
-                        literal
-                            .ok_or_else(|| Error::new(SYNTAX, format!("there is no parameter ${number}")))?
-                    ),
-                    2,
-                )
+                (format!(" {} ", given.between(&previous, &next)), 2)
             }
             (_, Some((_, "."))) if name.unwrap_or(token).eq_ignore_ascii_case("public") => {
                 let is_removed = follows_keyword && !keeps_schemas;
@@ -203,6 +199,7 @@ fn rewrite(
             _ => ((*token).to_owned(), 1),
         };
         result.push_str(&replacement);
+        previous = token.to_ascii_uppercase();
         if result.len() > MAX_BODY_BYTES {
             return Err(Error::new(
                 LIMIT_EXCEEDED,
@@ -223,7 +220,7 @@ mod tests {
     fn parameters_and_names_are_rewritten_outside_strings_only() {
         let read = Statement::read(
             r#"SELECT 1-$1, '$1 "a"', "a", "Ab", `a` FROM public.t -- $2"#,
-            &["-5".to_owned()],
+            &[Parameter { literal: "-5".to_owned(), integer_type: None }],
             Dialect::Ksqldb,
         )
         .unwrap();

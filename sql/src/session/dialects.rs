@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidemill_sql_core::exact::opaque::is_point;
 use tidemill_sql_core::formats::debezium::unquoted_name;
-use tidemill_sql_core::schema::{Namespace, SqlType, StructField};
 use tidemill_sql_ksql::analyzer::PersistentQuery;
 use tidemill_sql_ksql::ast::Statement;
 use tidemill_sql_ksql::expressions::AnalysisError;
@@ -42,35 +40,7 @@ pub(crate) fn folding_notice<'a>(names: impl Iterator<Item = &'a str>) -> Option
     })
 }
 
-/// Returns whether a type is the struct with these fields, or has it at any depth.
-fn has_struct(kind: &SqlType, wanted: &[StructField]) -> bool {
-    match kind {
-        SqlType::Array(element) | SqlType::Map(_, element) => has_struct(element, wanted),
-        SqlType::Struct(fields) => {
-            fields == wanted || fields.iter().any(|field| has_struct(&field.kind, wanted))
-        }
-        _ => false,
-    }
-}
-
 impl Session {
-    /// Returns whether a type is ksqlDB's `STRUCT`, or an array of it, as opposed to a row that a query in the `postgres`
-    /// dialect has built. It is if a stream, a table, or a view in the `ksqldb` dialect has it, or any key.
-    pub(crate) fn is_ksqldb_struct(&self, kind: &SqlType) -> bool {
-        let fields = match kind {
-            SqlType::Array(element) => return self.is_ksqldb_struct(element),
-            SqlType::Struct(fields) if !is_point(fields) => fields,
-            _ => return false,
-        };
-        self.catalog.sources().any(|source| {
-            let builds_rows = !self.settings_of(&source.name).dialect.is_ksqldb();
-            let mut columns = source.schema.columns.iter();
-            columns.any(|column| {
-                (!builds_rows || column.namespace == Namespace::Key) && has_struct(&column.kind, fields)
-            })
-        })
-    }
-
     /// Rejects a query that would merge the rows of a source, or write rounded values to exact columns.
     pub(super) fn check_exact_types(&self, query: &PersistentQuery) -> Result<(), AnalysisError> {
         let sources = query.sources.iter().filter_map(|name| self.catalog.source(name));

@@ -139,9 +139,13 @@ fn result_columns(fields: &Fields) -> Result<Vec<SelectedColumn>> {
         return plan_err!("the query selects no columns");
     }
     let column = |field: &FieldRef| match sql_type(field.data_type()) {
-        Some(kind) => {
-            Ok(SelectedColumn { name: field.name().as_str().into(), kind, key: None, keeps_case: false })
-        }
+        Some(kind) => Ok(SelectedColumn {
+            name: field.name().as_str().into(),
+            kind,
+            key: None,
+            keeps_case: false,
+            has_rows: false,
+        }),
         None => plan_err!("result column {} has the unsupported type {}", field.name(), field.data_type()),
     };
     fields.iter().map(column).collect()

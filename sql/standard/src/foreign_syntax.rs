@@ -37,7 +37,7 @@ const POSTGRES_CONSTRUCTS: [(&str, &str); 5] = [
 ];
 
 /// Postgres's syntax that its dialect lacks.
-const UNPARSED_CONSTRUCTS: [(&str, &str); 11] = [
+const UNPARSED_CONSTRUCTS: [(&str, &str); 12] = [
     ("BETWEEN SYMMETRIC", "use BETWEEN least(a, b) AND greatest(a, b)"),
     ("EXCLUDE CURRENT ROW", FRAME_EXCLUSION),
     ("EXCLUDE GROUP", FRAME_EXCLUSION),
@@ -48,6 +48,7 @@ const UNPARSED_CONSTRUCTS: [(&str, &str); 11] = [
     ("GROUP BY DISTINCT", "list the distinct grouping sets"),
     ("ROWS FROM (", "put the functions in the select list of a subquery"),
     ("ANY ( VALUES", "use IN, or an array"),
+    (") OVERLAPS (", "compare the bounds, as in start1 < end2 AND start2 < end1"),
     ("VARIADIC", "list the arguments"),
 ];
 
@@ -77,7 +78,7 @@ pub(super) fn check(tokens: &[TokenWithSpan], dialect: Dialect) -> Result<(), St
             .find(|(construct, _)| starts_with(&tokens[start..], construct))?;
         Some(at(
             tokens[start].span,
-            &format!("{} is not supported; {advice}", construct.trim_end_matches(" (")),
+            &format!("{} is not supported; {advice}", construct.trim_matches(['(', ')', ' '])),
         ))
     };
     (0..tokens.len()).find_map(problem).map_or(Ok(()), Err)

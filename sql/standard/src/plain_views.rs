@@ -56,10 +56,10 @@ pub(super) fn with_views(
     tokens.append(&mut query);
     tokens.push(placed(Token::RParen));
     tokens.extend(semicolon);
-    Ok(without_schemas(&tokens, views))
+    Ok(if dialect.is_ksqldb() { without_schemas(&tokens, views) } else { tokens })
 }
 
-/// Removes `public.` before the name of a view, because an entry of `WITH` has no schema.
+/// Removes `public.` before the name of a view, because an entry of `WITH` has no schema for DataFusion.
 fn without_schemas(mut tokens: &[TokenWithSpan], views: &[Arc<PlainView>]) -> Vec<TokenWithSpan> {
     let mut result = Vec::with_capacity(tokens.len());
     while let [first, after @ ..] = tokens {

@@ -112,7 +112,9 @@ impl StandardQuery {
         }
         let dialect = query.settings.dialect;
         let tokens = super::plain_views::with_views(tokenized(text, dialect)?, &plain_views, dialect)?;
-        Ok(Self { plain_views, ..Self::of_tokens(&tokens, query.settings)? })
+        let mut query = Self::of_tokens(&tokens, query.settings)?;
+        query.sources.retain(|name| catalog.plain_view(name).is_none());
+        Ok(Self { plain_views, ..query })
     }
 
     fn of_tokens(tokens: &[TokenWithSpan], settings: QuerySettings) -> Result<Self, ParseError> {

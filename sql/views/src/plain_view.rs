@@ -24,7 +24,12 @@ fn common_table(create: &CreateView, selected: &[SelectedColumn], fields: &[Fiel
         return format!("{name} ({}) AS ({query})", names.join(", "));
     }
     let item = |(column, field): (&SelectedColumn, &Field)| {
-        format!("{} AS {}", quoted(&column.name), quoted(&field.name))
+        let own = if column.keeps_case {
+            format!("\"{}\"", column.name.replace('"', "\"\""))
+        } else {
+            quoted(&column.name)
+        };
+        if column.name == field.name { own } else { format!("{own} AS {}", quoted(&field.name)) }
     };
     let items: Vec<String> = selected.iter().zip(fields).map(item).collect();
     format!("{name} AS (SELECT {} FROM ({query}) AS {name})", items.join(", "))
@@ -38,6 +43,7 @@ pub fn plain_view(
 ) -> Result<PlainView, AnalysisError> {
     let PlanningScope { catalog, functions, settings } = scope;
     let dialect = settings.dialect;
+    let time_zone = settings.time_zone.clone();
     let catalog = &catalog.in_dialect(dialect);
     let placed = |error: PlanError| error_in(create, error.word.as_deref(), error.message);
     let own = StandardQuery::read(&format!("{};", create.query), settings.clone());
@@ -48,6 +54,7 @@ pub fn plain_view(
     Ok(PlainView {
         name: Arc::clone(&create.name),
         dialect,
+        time_zone,
         statement: Arc::clone(statement),
         common_table: common_table(create, &selected, &fields).into(),
         columns: fields.into_iter().map(|field| StructField { name: field.name, kind: field.kind }).collect(),

@@ -59,6 +59,24 @@ class Failures(unittest.TestCase):
         eventually(lambda: compare(read(sql, "SELECT * FROM v"), [(None, None, None, None), (1, 1, 2, 2)]))
         eventually(lambda: require("out of range" in sql.view_warnings(), "no warning"))
 
+    def test_a_view_of_a_view_with_a_failed_row_warns_too(self):
+        sql = self.enterContext(Deployment(dialect=None)).sql
+        sql.execute("CREATE TABLE t (id INT PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=1)")
+        sql.execute("CREATE MATERIALIZED VIEW quotients AS SELECT id, 6 / n AS q FROM t")
+        sql.execute("CREATE MATERIALIZED VIEW total AS SELECT sum(q) FROM quotients")
+        notices = []
+        sql.connection.add_notice_handler(lambda notice: notices.append(notice.message_primary))
+
+        def notices_of_reading():
+            notices.clear()
+            read(sql, "SELECT * FROM total")
+            return notices
+
+        sql.execute("INSERT INTO t VALUES (1, 0)")
+        eventually(lambda: require("reads a view that has warnings" in "".join(notices_of_reading()), notices))
+        sql.execute("INSERT INTO t VALUES (1, 2)")
+        eventually(lambda: require_equal(notices_of_reading(), []))
+
     def test_postgres_dialect(self):
         self.check("postgres", VIEWS)
 

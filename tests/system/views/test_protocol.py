@@ -101,6 +101,8 @@ class Protocol(unittest.TestCase):
         self.sql.execute("INSERT INTO places VALUES (STRUCT(city := 'Oslo'))")
         found = self.sql.execute("SELECT spot, ARRAY[spot], (1, spot->city) FROM places").fetchall()
         self.assertEqual(found, [({"CITY": "Oslo"}, [{"CITY": "Oslo"}], ("1", "Oslo"))])
+        found = self.sql.execute("SELECT spot->*, STRUCT(n := 1), whole FROM places, (SELECT 'Bern' AS city) whole").fetchall()
+        self.assertEqual(found, [("Oslo", {"N": 1}, ("Bern",))])
 
     def test_psql_creates_and_describes_a_view(self):
         self.assertEqual(self.psql("CREATE MATERIALIZED VIEW total AS SELECT COUNT(*) AS n FROM items"), "CREATE MATERIALIZED VIEW\n")

@@ -4,6 +4,8 @@ use super::frozen::V0_2;
 use super::script::{self, Interface, Step};
 use super::servers::start_dev;
 
+const FUNCTIONS_OVER_POSTGRES: &str = "sql-functions.txt postgres";
+
 /// A paragraph of `corrections.txt`, without its reason.
 struct Correction<'a> {
     /// The guide's file name and the interface.
@@ -44,6 +46,7 @@ impl Correction<'_> {
 /// Runs each guide on a server of its own, because the guides use the same names.
 fn check_guides(interface: Interface) {
     let mut corrections = parse_corrections(include_str!("corrections.txt"));
+    corrections.retain(|_| interface != Interface::PostgresInKsqldb);
     for entry in V0_2.path("guides").read_dir().unwrap() {
         let guide = entry.unwrap().file_name().into_string().unwrap();
         let target = format!("{guide} {}", interface.name());
@@ -52,6 +55,14 @@ fn check_guides(interface: Interface) {
         let mut steps = script::parse(&V0_2.read(&format!("guides/{guide}")), interface);
         for correction in corrections.extract_if(.., |correction| correction.target == target) {
             correction.apply(&mut steps);
+        }
+        // This guide calls every function, and those that Postgres has are compared with Postgres elsewhere.
+        for step in
+            steps.iter_mut().filter(|_| target == FUNCTIONS_OVER_POSTGRES && interface == Interface::Postgres)
+        {
+            if let Step::Query { sql, .. } = step {
+                *step = Step::AnyResult { sql: std::mem::take(sql) };
+            }
         }
         let folder = tempfile::tempdir().unwrap();
         script::run_steps(&steps, &start_dev(folder.path()), interface);
@@ -68,6 +79,11 @@ fn guides_return_their_results_over_rest() {
 #[test]
 fn guides_return_their_results_over_the_postgres_port() {
     check_guides(Interface::Postgres);
+}
+
+#[test]
+fn guides_return_uncorrected_results_over_the_postgres_port_in_the_ksqldb_dialect() {
+    check_guides(Interface::PostgresInKsqldb);
 }
 
 #[test]

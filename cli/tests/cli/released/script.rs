@@ -8,19 +8,21 @@ use super::servers::eventually_with_pauses;
 use crate::process::{Outcome, run, tidemill};
 
 /// The way in which a script's SQL reaches the server.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Interface {
     /// The SQL shell, which prints JSON lines.
     Rest,
     /// psql, which prints CSV.
     Postgres,
+    /// The Postgres port, with the dialect that it had in the release.
+    PostgresInKsqldb,
 }
 
 impl Interface {
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Rest => "rest",
-            Self::Postgres => "postgres",
+            Self::Postgres | Self::PostgresInKsqldb => "postgres",
         }
     }
 }
@@ -28,6 +30,8 @@ impl Interface {
 /// A paragraph of a script.
 #[derive(Debug)]
 pub(super) enum Step {
+    /// A query that must run, whatever its result.
+    AnyResult { sql: String },
     /// A `tidemill` command, which must succeed.
     Run { arguments: Vec<String>, stdin: String },
     /// SQL that must succeed.
@@ -75,6 +79,14 @@ pub(super) fn run_steps(steps: &[Step], dev: &Process, interface: Interface) {
                 let outcome = execute(&with_query_id(sql, dev), dev, interface);
                 assert_eq!(outcome.code, Some(0), "{sql}{outcome:?}");
             }
+            Step::AnyResult { sql } => {
+                let outcome = execute(sql, dev, interface);
+                // Postgres fails for such an argument too.
+                assert!(
+                    outcome.code == Some(0) || outcome.stderr.contains("acos is undefined"),
+                    "{sql}{outcome:?}"
+                );
+            }
             Step::Query { sql, result } => eventually_with_pauses(|| {
                 let Outcome { code, stdout, stderr } = execute(sql, dev, interface);
                 if code == Some(0) && comparable(&stdout, sql) == comparable(result, sql) {
@@ -109,9 +121,11 @@ fn with_query_id(sql: &str, dev: &Process) -> String {
 fn execute(sql: &str, dev: &Process, interface: Interface) -> Outcome {
     let mut command = match interface {
         Interface::Rest => tidemill(&["sql", "--server", dev.address("sql"), "-o", "jsonl"]),
-        Interface::Postgres => psql(dev.address("pg")),
+        Interface::Postgres | Interface::PostgresInKsqldb => psql(dev.address("pg")),
     };
-    run(&mut command, sql.as_bytes())
+    let setting =
+        if interface == Interface::PostgresInKsqldb { "SET tidemill.dialect = ksqldb; " } else { "" };
+    run(&mut command, format!("{setting}{sql}").as_bytes())
 }
 
 fn psql(address: &str) -> Command {

@@ -36,6 +36,8 @@ pub struct SelectedColumn {
     pub key: Option<KeyPart>,
     /// Whether the query has quoted the name in upper case, so that Postgres's clients get it unchanged.
     pub keeps_case: bool,
+    /// Whether it has the named rows of a query in the `postgres` dialect, as opposed to a `STRUCT`.
+    pub has_rows: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -112,6 +114,7 @@ pub fn transient_query(query: &Query, catalog: &Catalog) -> Result<TransientQuer
         kind: column.kind.clone(),
         key,
         keeps_case: false,
+        has_rows: false,
     });
     let columns: Vec<SelectedColumn> = columns.collect();
     check_names(&columns, &spans)?;

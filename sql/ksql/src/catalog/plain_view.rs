@@ -11,6 +11,9 @@ use tidemill_sql_core::schema::StructField;
 pub struct PlainView {
     pub name: Arc<str>,
     pub dialect: Dialect,
+    /// The zone of its literals, unless that is UTC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
     /// The statement that created it.
     pub statement: Arc<str>,
     /// The entry of a `WITH` clause that computes it, with the columns that it had when it was created.

@@ -43,7 +43,7 @@ pub fn continuous_queries(text: &str) -> Vec<(&str, &str)> {
         let find =
             |word: &str| tokens.iter().position(|token| text_of(statement, token).eq_ignore_ascii_case(word));
         let emit = find("EMIT");
-        let first = if find("CREATE") == Some(0) && find("MATERIALIZED").is_none() {
+        let first = if find("CREATE") == Some(0) && find("VIEW").is_none_or(|view| find("AS") < Some(view)) {
             find("AS")? + 1
         } else {
             emit.filter(|_| find("INSERT") != Some(0)).map(|_| 0)?

@@ -6,6 +6,7 @@
 //! A table that no query materializes, such as a plain `CREATE TABLE` over a topic, is read from its topic by
 //! the receiving server. ksqlDB rejects such queries. So is a view that only appends.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -217,6 +218,26 @@ impl PullQueries {
         }
     }
 
+    /// Returns whether any view that a query reads, directly or not, has a warning on this server.
+    fn reads_view_with_warnings(&self, query: &RunningQuery) -> bool {
+        let views_of = |query: &RunningQuery| -> Vec<Arc<str>> {
+            let views = query.started.query.plan.sources().into_iter().filter(|source| source.is_view());
+            views.map(|view| Arc::clone(&view.name)).collect()
+        };
+        let mut unvisited = views_of(query);
+        let mut visited = BTreeSet::new();
+        while let Some(name) = unvisited.pop() {
+            let session = self.commands.current();
+            let running = session.serving_query(&name).and_then(|(id, _)| self.persistent.get(id));
+            let Some(running) = running.filter(|_| visited.insert(Arc::clone(&name))) else { continue };
+            if !running.tally().warnings().is_empty() {
+                return true;
+            }
+            unvisited.extend(views_of(&running));
+        }
+        false
+    }
+
     /// Finds the query that holds the rows of a table, and waits for one that is being handed over.
     fn serving(&self, source: &Source, request: &Request) -> Result<ServingQuery, QueryError> {
         let name = || source.name.to_string();
@@ -296,6 +317,12 @@ impl PullQueries {
             let is_starting =
                 kept.is_some_and(|(_, application)| application.state() == ApplicationState::Starting);
             inherit_problems(&self.context, maintainer, is_starting, source, request)?;
+            if self.reads_view_with_warnings(maintainer) {
+                let name = &source.name;
+                request
+                    .inherited
+                    .note(&format!("`{name}` reads a view that has warnings; see SHOW MATERIALIZED VIEWS"));
+            }
         }
         let Some((kept, application)) = kept else {
             return match (may_read_topic, maintainer.is_some() && source.is_view()) {

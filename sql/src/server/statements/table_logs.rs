@@ -81,7 +81,7 @@ impl<'a> QueryLogs<'a> {
             }
             warnings.extend(self.partial_streams().into_iter().map(|stream| {
                 format!(
-                    "the new result lacks the records of {} that topic {} no longer has",
+                    "the new result lacks any records of {} that topic {} no longer has",
                     stream.name, stream.topic.name
                 )
             }));

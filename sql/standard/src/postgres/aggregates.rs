@@ -24,6 +24,7 @@ use super::calls::{argument_list, no_overload};
 use super::expressions::one_dimensional;
 use super::query::SortKey;
 use super::scope::{Clause, Deferred, UnorderedList};
+use super::subqueries::has_subquery;
 use super::typed::{Typed, array_of};
 use super::windows::Window;
 use crate::columns::arrow_type;
@@ -85,7 +86,8 @@ impl<'a> Binder<'a> {
                 .chain(&clauses.filter)
                 .chain(clauses.order.iter().map(|key| &key.value.expr))
         };
-        if call.over.is_none() && inputs().any(Expr::contains_outer) && !inputs().any(Expr::any_column_refs) {
+        let reads_own_column = |input: &Expr| input.any_column_refs() || has_subquery(input);
+        if call.over.is_none() && inputs().any(Expr::contains_outer) && !inputs().any(reads_own_column) {
             return unsupported("an aggregate of only the columns of an enclosing query");
         }
         if call.over.is_some() && (clauses.is_distinct || !clauses.order.is_empty()) {

@@ -22,7 +22,7 @@ use super::query::CommonTable;
 use super::row_order::OrderUse;
 use super::scope::Level;
 use super::spelling::catalog_name;
-use super::typed::Typed;
+use super::typed::{Typed, array_of};
 use crate::columns::arrow_type;
 use crate::context::PlannedQuery;
 use crate::foreign_syntax::at;
@@ -113,6 +113,8 @@ impl PlanColumn {
 pub(super) struct Binder<'a> {
     pub(super) environment: &'a Environment<'a>,
     pub(super) zone: TimeZone,
+    /// The zone in which a literal is read. Within a plain view, it is that of its creation.
+    pub(super) literal_zone: TimeZone,
     /// The enclosing `SELECT`s, the innermost last.
     pub(super) levels: Vec<Level<'a>>,
     pub(super) common_tables: Vec<CommonTable<'a>>,
@@ -124,6 +126,8 @@ pub(super) struct Binder<'a> {
     pub(super) needs_operators: bool,
     /// The positions of the `->name` that are the operator of JSON, and select no field.
     pub(super) json_arrows: Vec<Span>,
+    /// The types of the whole rows, and of the rows of functions, that the query has built.
+    pub(super) row_types: Vec<SqlType>,
     /// The number of `COLLATE` clauses that have been bound.
     pub(super) collations: usize,
     copied_terms: usize,
@@ -136,15 +140,18 @@ pub(crate) fn bind(
 ) -> Result<PlannedQuery, DataFusionError> {
     let zone =
         environment.query.settings.time_zone.as_deref().map_or(Some(TimeZone::UTC), TimeZone::of_setting);
+    let zone = zone.ok_or_else(|| DataFusionError::Plan("the session's time zone is unknown".to_owned()))?;
     let mut binder = Binder {
         environment,
-        zone: zone.ok_or_else(|| DataFusionError::Plan("the session's time zone is unknown".to_owned()))?,
+        literal_zone: zone.clone(),
+        zone,
         levels: Vec::new(),
         common_tables: Vec::new(),
         types: HashMap::new(),
         references: HashMap::new(),
         needs_operators: false,
         json_arrows: Vec::new(),
+        row_types: Vec::new(),
         collations: 0,
         copied_terms: 0,
     };
@@ -159,6 +166,10 @@ pub(crate) fn bind(
         name: catalog_name(&output.name).into(),
         kind: output.column.kind.clone(),
         key: None,
+        has_rows: binder
+            .row_types
+            .iter()
+            .any(|row| output.column.kind == *row || output.column.kind == array_of(row.clone())),
         keeps_case: catalog_name(&output.name) != output.name,
     });
     Ok(PlannedQuery {

@@ -16,6 +16,8 @@ use super::typed::{Typed, array_of};
 /// The types whose names can be called as a cast.
 const CAST_NAMES: [&str; 11] =
     ["date", "text", "bool", "int2", "int4", "int8", "float4", "float8", "timestamptz", "uuid", "jsonb"];
+/// The functions that Postgres has for `bytea`, although the allow list lacks that overload.
+const BYTEA_FUNCTIONS: [&str; 5] = ["btrim", "ltrim", "rtrim", "strpos", "overlay"];
 const INTERVAL_PARAMETERS: [&str; 7] = ["YEARS", "MONTHS", "WEEKS", "DAYS", "HOURS", "MINS", "SECS"];
 
 pub(super) fn function_name(name: &ast::ObjectName) -> Bound<String> {
@@ -53,14 +55,13 @@ impl<'a> Binder<'a> {
         if call.over.is_some() || self.is_aggregate(&name) {
             return self.aggregate_or_window(&name, call);
         }
+        if !call.within_group.is_empty() {
+            return unsupported(format_args!("{name} with WITHIN GROUP"));
+        }
         let has_clause = matches!(&call.args, FunctionArguments::List(list) if list.duplicate_treatment.is_some() || !list.clauses.is_empty());
-        if has_clause
-            || call.filter.is_some()
-            || !call.within_group.is_empty()
-            || call.null_treatment.is_some()
-        {
+        if has_clause || call.filter.is_some() || call.null_treatment.is_some() {
             return error(format!(
-                "{name} is not an aggregate function, so it cannot have DISTINCT, ORDER BY, FILTER or WITHIN GROUP"
+                "{name} is not an aggregate function, so it cannot have DISTINCT, ORDER BY or FILTER"
             ));
         }
         match (name.as_str(), &call.args) {
@@ -142,6 +143,10 @@ impl<'a> Binder<'a> {
             SqlType::Struct(fields) if fields.len() == 1 && name.starts_with("json") => {
                 self.field_at(column.typed(), 0)
             }
+            SqlType::Struct(_) if name.starts_with("json") => {
+                self.row_types.push(column.kind.clone());
+                Ok(column.typed())
+            }
             _ => Ok(column.typed()),
         }
     }
@@ -181,7 +186,9 @@ impl<'a> Binder<'a> {
             Err(reason) => {
                 // Postgres has no such overload, but ksqlDB may.
                 let is_released = |argument: &Typed| {
-                    !argument.settled_kind().has_exact_type() && argument.kind != Some(SqlType::Bytes)
+                    let has_own_overload =
+                        argument.kind == Some(SqlType::Bytes) && BYTEA_FUNCTIONS.contains(&name);
+                    !argument.settled_kind().has_exact_type() && !has_own_overload
                 };
                 let failure = no_overload(name, &arguments, reason);
                 if arguments.iter().all(is_released) && reason == ResolutionError::NoMatch {
@@ -266,7 +273,7 @@ impl<'a> Binder<'a> {
                 }
             }
             None => error(format!(
-                "materialized views do not support {}, whose result changes between calls; call it when reading the view, or use STATE_TTL to keep recent rows",
+                "materialized views do not support {}, whose result changes between calls; call it when reading the view, or use STATE_TTL to keep the recent rows of a stream",
                 name.to_uppercase()
             )),
         }

@@ -9,6 +9,7 @@ use tidemill_sql_postgres::{KeyNeed, comparison_type, internal, widened};
 use super::binder::{Binder, Bound, Positioned, error, unsupported};
 use super::calls::plain_arguments;
 use super::expressions::unnested;
+use super::extension_types::pattern_operator;
 use super::typed::{Typed, array_of};
 
 /// Returns the comparison that an operator such as `<=` stands for.
@@ -257,6 +258,7 @@ impl<'a> Binder<'a> {
         };
         let array = self.convert(array, &array_of(element.clone()))?;
         let value = self.typed_like(value, &element)?;
+        let operator = pattern_operator(operator, std::slice::from_ref(&value));
         let kind = comparison_type(&value.settled_kind(), &element);
         let is_pattern =
             operator.trim_start_matches('!').trim_end_matches('*').bytes().all(|symbol| symbol == b'~');

@@ -9,8 +9,29 @@ use super::typed::Typed;
 /// The functions that `citext` overloads with forms that ignore case. Those that start with `regexp_` are others.
 const SEARCH_FUNCTIONS: [&str; 4] = ["strpos", "replace", "split_part", "translate"];
 
-pub(super) fn has_type(value: &Typed, name: &str) -> bool {
+fn has_type(value: &Typed, name: &str) -> bool {
     value.kind.as_ref().and_then(opaque::name_of) == Some(name)
+}
+
+/// Returns whether a call has the overload for `citext`. A literal takes the type of the next argument.
+fn ignores_case(arguments: &[Typed]) -> bool {
+    arguments
+        .iter()
+        .take(2)
+        .find(|argument| argument.kind.is_some())
+        .is_some_and(|first| has_type(first, CITEXT))
+}
+
+/// Returns the operator that matches a pattern in the same way for `text`.
+pub(super) fn pattern_operator<'n>(name: &'n str, operands: &[Typed]) -> &'n str {
+    match name {
+        _ if !ignores_case(operands) => name,
+        "~~" => "~~*",
+        "!~~" => "!~~*",
+        "~" => "~*",
+        "!~" => "!~*",
+        _ => name,
+    }
 }
 
 impl Binder<'_> {
@@ -25,17 +46,10 @@ impl Binder<'_> {
             arguments[0] = self.convert(first.clone(), &SqlType::JSONB)?;
             return Ok((if name == "->" { "->>" } else { name }, arguments));
         }
-        let ignores_case = has_type(first, CITEXT);
-        if ignores_case && (SEARCH_FUNCTIONS.contains(&name) || name.starts_with("regexp_")) {
+        if ignores_case(&arguments) && (SEARCH_FUNCTIONS.contains(&name) || name.starts_with("regexp_")) {
             return unsupported(format_args!("{name} of citext, which ignores case,"));
         }
-        let name = match name {
-            "~~" if ignores_case => "~~*",
-            "!~~" if ignores_case => "!~~*",
-            "~" if ignores_case => "~*",
-            "!~" if ignores_case => "!~*",
-            _ => name,
-        };
+        let name = pattern_operator(name, &arguments);
         // An array function compares its elements as `citext`.
         if arguments.iter().all(|argument| !matches!(argument.kind, Some(SqlType::Array(_)))) {
             for argument in arguments.iter_mut().filter(|argument| has_type(argument, CITEXT)) {

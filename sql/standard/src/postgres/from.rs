@@ -107,7 +107,7 @@ impl<'a> Binder<'a> {
                 if schema == CURRENT_ROWS {
                     return self.current_rows(&last_name(name), alias.as_ref());
                 }
-                match self.common_table(&last_name(name)).filter(|_| name.0.len() == 1).transpose()? {
+                match self.common_table(&last_name(name), name.0.len() > 1).transpose()? {
                     Some((rows, definition)) => {
                         let columns = renamed(rows.columns, Some(definition))?;
                         self.derived(Rows { columns, ..rows }, &definition.name.value, alias.as_ref())

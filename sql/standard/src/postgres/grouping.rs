@@ -18,7 +18,7 @@ use super::expressions::unnested;
 use super::query::union;
 use super::scope::{Clause, Deferred, GroupingCall, PRESENCE};
 use super::select::{Output, referenced_output};
-use super::spelling::means;
+use super::spelling::{means, spelled};
 use super::subqueries::read_columns;
 use super::typed::Typed;
 
@@ -76,7 +76,7 @@ impl<'a> Binder<'a> {
     ) -> Bound<Vec<Typed>> {
         let mut keys = Vec::new();
         for key in written {
-            let is_column = matches!(unnested(key), ast::Expr::Identifier(name) if self.level().scope.columns.iter().any(|column| means(&name.value, &column.name)));
+            let is_column = matches!(unnested(key), ast::Expr::Identifier(name) if self.level().scope.columns.iter().any(|column| means(&spelled(name), &column.name)));
             match (unnested(key), if is_column { None } else { referenced_output(key, outputs)? }) {
                 (ast::Expr::Tuple(items), _) => keys.extend(self.group_keys(items, outputs)?),
                 (_, Some(output)) => keys.push(output),

@@ -1,19 +1,18 @@
 //! Binds joins, with the merged columns of `USING` and `NATURAL`.
 
 use datafusion::common::JoinType;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::functions::core::expr_fn::coalesce;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Operator, lit};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Operator, lit};
 use datafusion::sql::sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 use tidemill_sql_core::formats::debezium::field_name;
 use tidemill_sql_core::schema::SqlType;
 
 use super::binder::{Binder, Bound, error, extend, filter, rewritten, unsupported};
-use super::from::{Relation, last_name};
+use super::from::Relation;
 use super::row_order::{OrderUse, RowOrder};
 use super::scope::{NamedColumn, PRESENCE, Scope, find};
-use super::spelling::means;
-use super::subqueries::{outer_columns, read_columns, subquery_of};
+use super::spelling::{means, spelled};
+use super::subqueries::{has_subquery, outer_columns, read_columns};
 use super::table_functions::TableFunction;
 use crate::columns::sql_type;
 
@@ -33,10 +32,6 @@ fn join_parts(operator: &JoinOperator) -> Bound<(JoinType, &JoinConstraint)> {
 
 fn is_lateral(left: &LogicalPlan, right: &LogicalPlan) -> Bound<bool> {
     Ok(outer_columns(right)?.iter().any(|column| left.schema().has_column(column)))
-}
-
-fn has_subquery(condition: &Expr) -> bool {
-    condition.exists(|part| Ok(subquery_of(part).is_some())).unwrap_or(true)
 }
 
 impl Relation {
@@ -75,10 +70,17 @@ impl<'a> Binder<'a> {
         }
         let mut scope = left.scope.joined(&right.scope)?;
         let names: Vec<String> = match constraint {
-            JoinConstraint::Using(names) => names.iter().map(last_name).collect(),
+            JoinConstraint::Using(names) => {
+                names.iter().filter_map(|name| name.0.last()?.as_ident()).map(spelled).collect()
+            }
             JoinConstraint::Natural => {
                 let is_shared = |own: &&NamedColumn| {
-                    !own.is_hidden && right.scope.columns.iter().any(|other| means(&own.name, &other.name))
+                    !own.is_hidden
+                        && right
+                            .scope
+                            .columns
+                            .iter()
+                            .any(|other| means(&own.name, &other.name) && means(&other.name, &own.name))
                 };
                 left.scope.columns.iter().filter(is_shared).map(|own| own.name.clone()).collect()
             }
@@ -145,20 +147,16 @@ impl<'a> Binder<'a> {
         Ok(Relation { plan: extend(relation.plan, marks)?, ..relation })
     }
 
-    /// Computes each subquery in the condition of an outer join that reads only one input as a column of that input.
+    /// Makes each part of an outer join's condition that has a subquery and reads only one input a column of that input.
     fn with_subquery_columns(&mut self, inputs: [&mut LogicalPlan; 2], condition: Expr) -> Bound<Expr> {
         let mut values = [Vec::new(), Vec::new()];
         let condition = rewritten(condition, &mut |part| {
-            let subquery = subquery_of(part)?;
-            let read = read_columns(part).ok()?;
+            let read = read_columns(part).ok().filter(|_| has_subquery(part))?;
             let reads = |input: usize| {
                 read.iter().any(|id| inputs[input].schema().has_column_with_unqualified_name(id))
             };
             let side = [0, 1].into_iter().find(|side| !reads(1 - side))?;
-            let kind = match part {
-                Expr::ScalarSubquery(_) => sql_type(subquery.subquery.schema().field(0).data_type())?,
-                _ => SqlType::Boolean,
-            };
+            let kind = sql_type(&part.get_type(inputs[side].schema()).ok()?)?;
             let column = self.new_column("SUBQUERY", kind);
             values[side].push(part.clone().alias(&column.id));
             Some(column.expr())

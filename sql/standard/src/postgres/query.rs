@@ -10,6 +10,7 @@ use datafusion::logical_expr::{
 use datafusion::sql::sqlparser::ast::{
     self, LimitClause, OrderByKind, OrderBySort, SetExpr, SetOperator, SetQuantifier,
 };
+use tidemill_sql_core::exact::TimeZone;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Value;
 
@@ -108,6 +109,10 @@ impl<'a> Binder<'a> {
         };
         let rows = match &*query.body {
             SetExpr::Select(select) => self.select(select, order).at(&**select)?,
+            body @ SetExpr::SetOperation { .. } if order.is_empty() => {
+                let rows = self.body(body)?;
+                self.with_copied_keys(rows)?
+            }
             body => {
                 let rows = self.body(body)?;
                 self.sorted(rows, order)?
@@ -118,10 +123,17 @@ impl<'a> Binder<'a> {
         rows
     }
 
-    /// Binds a reference to a query of `WITH`, in the scope of its definition.
-    pub(super) fn common_table(&mut self, name: &str) -> Option<Bound<(Rows, &'a ast::TableAlias)>> {
-        let position =
-            self.common_tables.iter().rposition(|table| table.definition.alias.name.value == name)?;
+    /// Binds a reference to a query of `WITH`, in the scope of its definition. The plain views are the first such queries,
+    /// and the only ones that a name with a schema can mean.
+    pub(super) fn common_table(
+        &mut self,
+        name: &str,
+        has_schema: bool,
+    ) -> Option<Bound<(Rows, &'a ast::TableAlias)>> {
+        let views = &self.environment.query.plain_views;
+        let visible_count = if has_schema { views.len() } else { usize::MAX };
+        let mut visible = self.common_tables.iter().take(visible_count);
+        let position = visible.rposition(|table| table.definition.alias.name.value == name)?;
         let CommonTable { definition, depth, is_recursive } = self.common_tables[position];
         if is_recursive
             && crate::syntax_pass::table_names(&mut definition.query.clone())
@@ -132,7 +144,13 @@ impl<'a> Binder<'a> {
         }
         let later_tables = self.common_tables.split_off(position);
         let inner_levels = self.levels.split_off(depth);
+        let outer_zone = self.literal_zone.clone();
+        if let Some(view) = views.get(position) {
+            self.literal_zone =
+                view.time_zone.as_deref().and_then(TimeZone::of_setting).unwrap_or(TimeZone::UTC);
+        }
         let rows = self.query(&definition.query);
+        self.literal_zone = outer_zone;
         self.levels.extend(inner_levels);
         self.common_tables.extend(later_tables);
         Some(rows.map(|rows| (rows, &definition.alias)))

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use datafusion::common::{Column, ScalarValue};
 use datafusion::logical_expr::{Expr, ExprSchemable, SortExpr, WindowFrameUnits, ident, lit};
 use tidemill_sql_core::schema::SqlType;
-use tidemill_sql_postgres::{KeyNeed, key_need};
+use tidemill_sql_postgres::{KeyNeed, internal, key_need};
 
-use super::binder::{Binder, Bound, PlanColumn};
+use super::binder::{Binder, Bound, PlanColumn, extend};
 use super::query::Rows;
 use super::scope::{Deferred, Scope};
 use super::typed::Typed;
@@ -33,15 +33,17 @@ pub(super) struct RowOrder {
     /// The number of leading keys that the `ORDER BY` of the query itself has.
     pub(super) written: usize,
     pub(super) usage: OrderUse,
+    /// If the first key is the number of an input of `UNION ALL`, the count of those inputs; otherwise zero.
+    pub(super) input_count: i32,
 }
 
 impl RowOrder {
     pub(super) fn written(keys: Vec<SortExpr>) -> Self {
-        Self { written: keys.len(), keys, usage: OrderUse::Result }
+        Self { written: keys.len(), keys, usage: OrderUse::Result, input_count: 0 }
     }
 
     pub(super) fn by_number(number: &PlanColumn, usage: OrderUse) -> Self {
-        Self { keys: vec![number.expr().sort(true, false)], written: 0, usage }
+        Self { keys: vec![number.expr().sort(true, false)], usage, ..Self::default() }
     }
 
     /// Returns the keys if the order has this use.
@@ -122,7 +124,7 @@ impl Binder<'_> {
     }
 
     /// Returns the order of a `UNION ALL`, and adds its columns to the `values` that each input selects. The first is the
-    /// number of the input. Each key of an input follows, and is NULL in the other input.
+    /// number of the input, which continues through a chain. Each key of an input follows, and is NULL in the other input.
     pub(super) fn concatenated_order(
         &mut self,
         inputs: [&Rows; 2],
@@ -132,11 +134,14 @@ impl Binder<'_> {
             |input: &&Rows| input.plan.max_rows().is_some() || input.order.usage == OrderUse::Result;
         let usage = if inputs.iter().any(is_small_or_sorted) { OrderUse::Result } else { OrderUse::Limit };
         let number = self.new_column("INPUT", SqlType::Integer);
-        let mut order = RowOrder::by_number(&number, usage);
-        values[0].push(lit(0).alias(&number.id));
-        values[1].push(lit(1).alias(&number.id));
+        let mut keys = inputs.map(|input| &input.order.keys[..]);
+        let earlier_count = inputs[0].order.input_count.max(1);
+        let earlier_number = if earlier_count > 1 { keys[0].split_off_first() } else { None };
+        values[0].push(earlier_number.map_or(lit(0), |key| key.expr.clone()).alias(&number.id));
+        values[1].push(lit(earlier_count).alias(&number.id));
+        let mut order = RowOrder { input_count: earlier_count + 1, ..RowOrder::by_number(&number, usage) };
         for (own, input) in inputs.into_iter().enumerate() {
-            for key in &input.order.keys {
+            for key in keys[own] {
                 let data_type = key.expr.get_type(input.plan.schema())?;
                 let column = self.new_column("KEY", sql_type(&data_type).unwrap_or(SqlType::Bytes));
                 values[own].push(key.expr.clone().alias(&column.id));
@@ -145,5 +150,18 @@ impl Binder<'_> {
             }
         }
         Ok(order)
+    }
+
+    /// Copies the keys of a `UNION ALL` through a function. DataFusion would otherwise sort each input, omit the keys that
+    /// are constant there, and then reject its own plan.
+    pub(super) fn with_copied_keys(&mut self, mut rows: Rows) -> Bound<Rows> {
+        let mut copies = Vec::new();
+        for key in &mut rows.order.keys {
+            let kind = sql_type(&key.expr.get_type(rows.plan.schema())?).unwrap_or(SqlType::Bytes);
+            let column = self.new_column("KEY", kind.clone());
+            let original = Typed::new(std::mem::replace(&mut key.expr, column.expr()), kind.clone());
+            copies.push(self.call(internal::CAST, vec![original], kind)?.expr.alias(&column.id));
+        }
+        Ok(Rows { plan: extend(rows.plan, copies)?, ..rows })
     }
 }

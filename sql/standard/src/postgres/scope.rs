@@ -262,6 +262,7 @@ impl<'a> Binder<'a> {
             .find(|column| column.name == PRESENCE)
             .map(|marker| self.reference(&marker.column, depth));
         let row = self.row(columns)?;
+        self.row_types.push(row.settled_kind());
         let Some(marker) = marker else { return Ok(row) };
         Ok(Typed { expr: datafusion::logical_expr::when(marker.expr, row.expr).end()?, kind: row.kind })
     }

@@ -24,7 +24,7 @@ use super::from::{Relation, last_name};
 use super::query::{Rows, SortKey};
 use super::row_order::{OrderUse, RowOrder, order_windows};
 use super::scope::{Clause, Deferred, Level, NamedColumn, Scope};
-use super::spelling::{means, spelled};
+use super::spelling::{catalog_name, means, spelled};
 use super::table_functions::Elements;
 use super::tokens::ALL_FIELDS;
 use super::typed::Typed;
@@ -46,6 +46,17 @@ struct Projection {
 }
 
 impl Projection {
+    /// Postgres expands the set-returning functions after `DISTINCT ON` if the query is sorted, and by none of them.
+    fn check_expanded_before_distinct(&self, arrays: &[Deferred]) -> Bound<()> {
+        let keys = self.order.iter().map(|key| &key.value).chain(&self.distinct_on);
+        let mut columns = keys.flat_map(|key| key.expr.column_refs());
+        let has_set_key = columns.any(|column| arrays.iter().any(|array| array.column.id == column.name));
+        if self.distinct_on.is_empty() || self.order.is_empty() || has_set_key {
+            return Ok(());
+        }
+        error("a set-returning function with DISTINCT ON is not supported; call it in an enclosing query")
+    }
+
     fn expressions(&mut self) -> impl Iterator<Item = &mut Expr> {
         let outputs = self.outputs.iter_mut().map(|(_, value)| value);
         let keys = self.order.iter_mut().map(|key| &mut key.value).chain(&mut self.distinct_on);
@@ -68,8 +79,10 @@ pub(super) fn referenced_output(expression: &ast::Expr, outputs: &[Output]) -> B
             _ => error("non-integer constant in ORDER BY or GROUP BY"),
         },
         ast::Expr::Identifier(name) => {
-            let mut found =
-                outputs.iter().filter(|(known, _)| means(&name.value, known)).map(|(_, output)| output);
+            let written = spelled(name);
+            let has_same = outputs.iter().any(|(known, _)| *known == written);
+            let is_meant = |known: &str| if has_same { known == written } else { means(&written, known) };
+            let mut found = outputs.iter().filter(|(known, _)| is_meant(known)).map(|(_, output)| output);
             match found.next() {
                 Some(first) if found.any(|other| other != first) => {
                     error(format!("\"{}\" is ambiguous", field_name(&name.value)))
@@ -93,7 +106,7 @@ fn without_excluded(mut columns: Vec<Output>, options: &WildcardAdditionalOption
         ExcludeSelectItem::Multiple(names) => names,
     });
     for name in excepted.map(|name| name.value.clone()).chain(excluded.map(last_name)) {
-        if columns.extract_if(.., |(known, _)| means(&name, known)).count() == 0 {
+        if columns.extract_if(.., |(known, _)| means(&name, catalog_name(known))).count() == 0 {
             return error(format!("column \"{}\" does not exist", field_name(&name)));
         }
     }
@@ -164,6 +177,7 @@ impl<'a> Binder<'a> {
         plan = projection.having.take().into_iter().try_fold(plan, filter)?;
         plan = projection.qualify.take().into_iter().try_fold(with_windows(plan, windows)?, filter)?;
         if !arrays.is_empty() {
+            projection.check_expanded_before_distinct(&arrays)?;
             let has_one_row = plan.max_rows() == Some(1);
             let Elements { plan: elements, ordinal } = self.expanded(plan, &arrays, false)?;
             let outer = if has_one_row { Scope::default() } else { input_scope };
@@ -260,6 +274,13 @@ impl<'a> Binder<'a> {
                     && last.value == ALL_FIELDS =>
             {
                 let row = self.access(root, path)?;
+                self.fields(&row)
+            }
+            SelectItem::UnnamedExpr(ast::Expr::CompoundIdentifier(names))
+                if let [path @ .., last] = &names[..]
+                    && last.value == ALL_FIELDS =>
+            {
+                let row = self.named(path)?;
                 self.fields(&row)
             }
             SelectItem::UnnamedExpr(written) => {

@@ -27,9 +27,12 @@ pub(super) fn catalog_name(name: &str) -> &str {
 }
 
 /// Returns whether a name in a query means a column. Beside the same name, it means one that Postgres spells alike, such
-/// as `` `total` ``, and one that ksqlDB's grammar has folded, which also changes letters outside ASCII.
+/// as `` `total` ``, and one that ksqlDB's grammar has folded, which also changes letters outside ASCII. A column that has
+/// kept its quotes has only that name.
 pub(super) fn means(written: &str, column: &str) -> bool {
+    if unquoted_name(column).is_some() {
+        return written == column;
+    }
     let written = catalog_name(written);
-    let column = catalog_name(column);
     field_name(written) == field_name(column) || (is_upper_case(written) && written.to_uppercase() == column)
 }

@@ -25,6 +25,10 @@ pub(super) fn subquery_of(expr: &Expr) -> Option<&Subquery> {
     }
 }
 
+pub(super) fn has_subquery(expr: &Expr) -> bool {
+    expr.exists(|part| Ok(subquery_of(part).is_some())).unwrap_or(true)
+}
+
 /// Returns the columns that a plan or its subqueries read from enclosing queries.
 pub(super) fn outer_columns(plan: &LogicalPlan) -> Bound<Vec<Column>> {
     let mut found = Vec::new();

@@ -6,7 +6,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Wor
 use super::parser::Grammar;
 use crate::foreign_syntax::starts_with;
 
-/// The field that `(row).*` selects.
+/// The field that `(row).*` and `row->*` select.
 pub(super) const ALL_FIELDS: &str = "*";
 
 /// The keywords of other databases, which are ordinary names in Postgres.
@@ -56,6 +56,11 @@ fn arrow_subscript(name: &Word, following: &Token) -> Vec<Token> {
     vec![LBracket, marker, RBracket]
 }
 
+/// Returns whether any word after a token is a name.
+fn precedes_name(token: Option<&TokenWithSpan>) -> bool {
+    token.map(std::slice::from_ref).is_some_and(|token| starts_with(token, "AS") || starts_with(token, "."))
+}
+
 /// Rewrites tokens that contain no white space.
 pub(crate) fn with_postgres_tokens(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let mut result = Vec::new();
@@ -76,7 +81,10 @@ pub(crate) fn with_postgres_tokens(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithS
                 replaced_count = 3;
                 vec![Token::RParen, Token::Period, Token::make_word(ALL_FIELDS, Some('`'))]
             }
-            _ if starts("ISNULL") && !starts("ISNULL (") => {
+            (Token::CustomBinaryOperator(operator), ..) if operator == "->*" => {
+                vec![Token::Period, Token::make_word(ALL_FIELDS, Some('`'))]
+            }
+            _ if starts("ISNULL") && !starts("ISNULL (") && !precedes_name(result.last()) => {
                 vec![Token::make_keyword("IS"), Token::make_keyword("NULL")]
             }
             _ if starts("LEADING FROM") || starts("TRAILING FROM") || starts("BOTH FROM") => {

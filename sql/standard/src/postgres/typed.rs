@@ -11,7 +11,7 @@ use tidemill_sql_postgres::{
 
 use super::binder::{Binder, Bound, error};
 use super::function::PostgresFunction;
-use super::spelling::means;
+use super::spelling::{catalog_name, means};
 use crate::columns::{array, arrow_type, values_as};
 
 #[derive(Debug, Clone, PartialEq)]
@@ -124,8 +124,9 @@ impl Binder<'_> {
         match (&typed.kind, to) {
             (None, _) if let Some(time) = self.relative_time(&typed, to)? => self.convert(time, to),
             (None, _) => {
-                let value =
-                    typed.untyped_text().map_or(Ok(Value::Null), |text| parse_text(text, to, &self.zone))?;
+                let value = typed
+                    .untyped_text()
+                    .map_or(Ok(Value::Null), |text| parse_text(text, to, &self.literal_zone))?;
                 Typed::literal(&value, to.clone())
             }
             (Some(from), _) if from == to => Ok(typed),
@@ -250,7 +251,7 @@ impl Binder<'_> {
         match fields
             .iter()
             .position(|field| *field.name == *name)
-            .or_else(|| fields.iter().position(|field| means(name, &field.name)))
+            .or_else(|| fields.iter().position(|field| means(name, catalog_name(&field.name))))
         {
             Some(position) => self.field_at(row, position),
             None => error(format!(

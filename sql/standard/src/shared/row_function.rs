@@ -154,6 +154,11 @@ impl RowFunction {
         match template.compiled.evaluate_watched(row, &report) {
             Err(error) if error.is_too_large() => Err(DataFusionError::Execution(error.to_string())),
             Ok(_) if has_overflowed.get() => Ok(Value::Null),
+            // Arrow cannot hold such a map.
+            Ok(Value::Map(entries)) if entries.iter().any(|(key, _)| key.is_null()) => {
+                report_failure(tally, || "the key of a map is NULL".to_owned());
+                Ok(Value::Null)
+            }
             outcome => Ok(outcome.inspect_err(report).unwrap_or(Value::Null)),
         }
     }

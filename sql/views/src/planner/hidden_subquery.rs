@@ -12,7 +12,7 @@ use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{
     Case, ColumnarValue, Expr, LogicalPlan, Operator, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl,
-    Signature, Subquery, Volatility, when,
+    Signature, Subquery, Volatility,
 };
 use tidemill_sql_standard::PlanningBudget;
 
@@ -26,16 +26,18 @@ const MAX_GUARDED_BRANCHES: usize = 16;
 pub(super) enum SubqueryUsage {
     Scalar,
     Exists,
-    /// Whether the operand, which is the last argument, compares so with any row.
+    /// Whether the operand, which follows the values of the outer columns, compares so with any row.
     Any(Operator),
 }
 
 /// The function. Its first arguments are the values of `outer`.
-#[derive(Debug, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct HiddenSubquery {
     pub(super) plan: LogicalPlan,
     pub(super) usage: SubqueryUsage,
     pub(super) outer: Vec<Column>,
+    /// Whether the last argument is a condition without which the result is not needed.
+    pub(super) has_guard: bool,
     signature: Signature,
 }
 
@@ -111,17 +113,38 @@ fn call(
         plan,
         usage,
         outer: outer.into_keys().collect(),
+        has_guard: false,
         signature,
     })
     .call(arguments))
 }
 
-fn has_subquery(expression: &Expr) -> bool {
+pub(super) fn has_subquery(expression: &Expr) -> bool {
     expression.exists(|part| Ok(HiddenSubquery::of(part).is_some())).unwrap_or(true)
 }
 
-/// Passes NULLs to the subqueries in a branch of `CASE` for the rows that take another branch. A subquery is joined before
-/// the `CASE` is evaluated, and would otherwise fail for the values that the conditions exclude.
+/// Adds a condition to the guard of a correlated subquery.
+fn guarded(call: Expr, condition: &Expr) -> Transformed<Expr> {
+    let Some((subquery, arguments)) =
+        HiddenSubquery::of(&call).filter(|(subquery, _)| !subquery.outer.is_empty())
+    else {
+        return Transformed::no(call);
+    };
+    let mut arguments = arguments.to_vec();
+    let earlier = arguments.pop_if(|_| subquery.has_guard);
+    arguments.push(match earlier {
+        Some(inner) => {
+            Expr::Case(Case::new(None, vec![(Box::new(condition.clone()), Box::new(inner))], None))
+        }
+        None => condition.clone(),
+    });
+    let signature = Signature::any(arguments.len(), Volatility::Immutable);
+    let function = HiddenSubquery { has_guard: true, signature, ..subquery.clone() };
+    Transformed::yes(ScalarUDF::new_from_impl(function).call(arguments))
+}
+
+/// Limits the subqueries in a branch of `CASE` to the rows that take that branch. A subquery is joined before the `CASE` is
+/// evaluated, and would otherwise fail for the values that the conditions exclude.
 fn guard_branches(mut case: Case) -> Result<Transformed<Expr>> {
     let conditions: Vec<Expr> = case.when_then_expr.iter().map(|(when, _)| Expr::clone(when)).collect();
     let results = case.when_then_expr.iter_mut().map(|(_, result)| result).chain(&mut case.else_expr);
@@ -130,17 +153,9 @@ fn guard_branches(mut case: Case) -> Result<Transformed<Expr>> {
         let earlier = conditions[..position].iter().map(|condition| condition.clone().is_not_true());
         let tests = earlier.chain(conditions.get(position).cloned()).filter(|test| !has_subquery(test));
         let Some(is_taken) = tests.reduce(Expr::and) else { continue };
-        let guarded = std::mem::take(&mut **result).transform_up(|part| {
-            let count = HiddenSubquery::of(&part).map_or(0, |(subquery, _)| subquery.outer.len());
-            let (Expr::ScalarFunction(call), 1..) = (&part, count) else { return Ok(Transformed::no(part)) };
-            let mut arguments = call.args.clone();
-            for parameter in &mut arguments[..count] {
-                *parameter = when(is_taken.clone(), std::mem::take(parameter)).end()?;
-            }
-            Ok(Transformed::yes(call.func.call(arguments)))
-        })?;
-        is_changed |= guarded.transformed;
-        **result = guarded.data;
+        let rewritten = std::mem::take(&mut **result).transform_up(|part| Ok(guarded(part, &is_taken)))?;
+        is_changed |= rewritten.transformed;
+        **result = rewritten.data;
     }
     Ok(Transformed::new_transformed(Expr::Case(case), is_changed))
 }

@@ -82,8 +82,10 @@ pub(super) fn join(
 
 /// Checks a temporal join, and returns the properties of its output, which is a stream with the times of its left input.
 fn temporal_properties(stream: &Properties, join: &Join, keys: &[usize]) -> Result<Properties> {
-    let problem = if !matches!(join.kind, JoinKind::Inner | JoinKind::Left) {
+    let problem = if matches!(join.kind, JoinKind::Right | JoinKind::Full) {
         "in a RIGHT or FULL JOIN; use JOIN or LEFT JOIN"
+    } else if !join.kind.emits_pairs() {
+        "with a subquery in its condition; move the subquery to WHERE"
     } else if !stream.is_append_only {
         "after rows that can be updated or deleted, which includes STATE_TTL; join the stream itself first, or use a plain join"
     } else if keys.is_empty() {

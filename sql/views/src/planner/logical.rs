@@ -25,7 +25,7 @@ use futures_util::FutureExt as _;
 use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::catalog::Catalog;
 use tidemill_sql_standard::{
-    PlannedQuery, PlanningBudget, StandardQuery, plan_query, source_columns, source_schema,
+    CURRENT_ROWS, PlannedQuery, PlanningBudget, StandardQuery, plan_query, source_columns, source_schema,
 };
 
 use super::{hidden_subquery, unsupported};
@@ -176,7 +176,10 @@ pub(super) fn optimize(plan: LogicalPlan, budget: &PlanningBudget) -> Result<Log
     for rule in rules.iter().cycle().take(PASSES * rules.len()) {
         let rewrite = |node| {
             budget.check()?;
-            if filters_global_aggregate(&node) && rule.name() == filters.name() {
+            let moves_filters = [filters.name(), cross.name()].contains(&rule.name());
+            if (filters_global_aggregate(&node) && rule.name() == filters.name())
+                || (moves_filters && tests_temporal_join_by_subquery(&node)?)
+            {
                 Ok(Transformed::no(node))
             } else {
                 rule.rewrite(node, &config)
@@ -195,4 +198,17 @@ pub(super) fn optimize(plan: LogicalPlan, budget: &PlanningBudget) -> Result<Log
 /// Such an aggregate has a row even without input, so a condition that has no columns must stay above it.
 fn filters_global_aggregate(node: &LogicalPlan) -> bool {
     matches!(node, LogicalPlan::Filter(filter) if matches!(&*filter.input, LogicalPlan::Aggregate(below) if below.group_expr.is_empty()))
+}
+
+/// A temporal join needs the table itself as its input, so a condition with a subquery must stay above it.
+fn tests_temporal_join_by_subquery(node: &LogicalPlan) -> Result<bool> {
+    let is_current_rows = |below: &LogicalPlan| {
+        Ok(matches!(below, LogicalPlan::TableScan(scan) if scan.table_name.schema() == Some(CURRENT_ROWS)))
+    };
+    match node {
+        LogicalPlan::Filter(filter) if hidden_subquery::has_subquery(&filter.predicate) => {
+            node.exists(is_current_rows)
+        }
+        _ => Ok(false),
+    }
 }

@@ -181,6 +181,9 @@ pub(crate) fn plan_view(
         .map(|view| (Arc::clone(&view.name), Arc::clone(&view.common_table)))
         .collect();
     let (logical, columns) = logical::plan(query, catalog, &functions, budget)?;
+    if let Some(column) = columns.iter().find(|column| column.has_rows) {
+        unsupported("a whole row as a column; select its fields, or convert it with to_jsonb", &column.name)?;
+    }
     let fields = result_fields(columns, &options.column_names)?;
     let (mut graph, mut root) =
         translate(&logical, Scans::new(catalog, options, Some(first_source)), &functions, budget)?;

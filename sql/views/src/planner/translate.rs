@@ -9,7 +9,7 @@ use datafusion::logical_expr::{self as logical, Expr, LogicalPlan, Operator, bin
 
 use super::calls::{self, OperandColumns};
 use super::graph::Graph;
-use super::hidden_subquery::{HiddenSubquery, SubqueryUsage, outer_columns};
+use super::hidden_subquery::{HiddenSubquery, SubqueryUsage, has_subquery, outer_columns};
 use super::relation::{Correlation, Relation};
 use super::scalars::{ColumnScope, as_type};
 use super::scans::Scans;
@@ -149,14 +149,13 @@ impl<'a, 'b> Translator<'a, 'b> {
     /// Translates a plan that reads `columns` of `outer`, which are at `parameters`. Its domain has their distinct values.
     fn correlated(
         &mut self,
-        outer: &Relation,
+        outer: NodeId,
         plan: &LogicalPlan,
         columns: &[Column],
         parameters: &[usize],
     ) -> Result<Relation> {
-        let domain =
-            (!parameters.is_empty()).then(|| self.graph.distinct(outer.node, parameters)).transpose()?;
-        let fields = parameters.iter().map(|parameter| self.graph.fields(outer.node)[*parameter].clone());
+        let domain = (!parameters.is_empty()).then(|| self.graph.distinct(outer, parameters)).transpose()?;
+        let fields = parameters.iter().map(|parameter| self.graph.fields(outer)[*parameter].clone());
         let outer = columns.iter().cloned().zip(fields).collect();
         Translator { graph: self.graph, scans: self.scans, outer, domain }.relation(plan)
     }
@@ -169,12 +168,17 @@ impl<'a, 'b> Translator<'a, 'b> {
         schema: &DFSchema,
     ) -> Result<(DependentJoin, Option<Comparison>)> {
         let scope = self.scope(input, schema);
-        let (parameters, operand) = arguments.split_at(subquery.outer.len());
-        let parameters: Vec<Scalar> =
-            parameters.iter().map(|parameter| scope.stored(parameter)).collect::<Result<_>>()?;
-        let operand = operand.first().map(|operand| scope.scalar(operand)).transpose()?;
-        let (outer, parameters) = input.relation.clone().with_columns(self.graph, &parameters)?;
-        let inner = self.correlated(&outer, &subquery.plan, &subquery.outer, &parameters)?;
+        let (parameters, others) = arguments.split_at(subquery.outer.len());
+        let guard = others.last().filter(|_| subquery.has_guard);
+        let values: Vec<Scalar> =
+            parameters.iter().chain(guard).map(|value| scope.stored(value)).collect::<Result<_>>()?;
+        let operand = others.first().map(|operand| scope.scalar(operand)).transpose()?;
+        let (outer, mut parameters) = input.relation.clone().with_columns(self.graph, &values)?;
+        let needed_rows = match parameters.pop_if(|_| subquery.has_guard) {
+            Some(guard) => self.graph.filter(outer.node, Scalar::Column(guard)),
+            None => outer.node,
+        };
+        let inner = self.correlated(needed_rows, &subquery.plan, &subquery.outer, &parameters)?;
         let inner = inner.truncate(self.graph, usize::from(subquery.usage != SubqueryUsage::Exists))?;
         let mut comparison = None;
         if let (SubqueryUsage::Any(operator), Some(operand)) = (subquery.usage, operand) {
@@ -245,9 +249,7 @@ impl<'a, 'b> Translator<'a, 'b> {
     ) -> Result<Relation> {
         let width = relation.width;
         // The plain conditions reduce the rows that are joined with subqueries.
-        conditions.sort_by_key(|condition| {
-            condition.exists(|part| Ok(HiddenSubquery::of(part).is_some())).unwrap_or(true)
-        });
+        conditions.sort_by_key(|condition| has_subquery(condition));
         for condition in conditions {
             let (test, kind) = if let Expr::Not(test) = condition {
                 (&**test, JoinKind::Anti)
@@ -309,11 +311,8 @@ impl<'a, 'b> Translator<'a, 'b> {
             return self.lateral_join(left, join, &lateral, conditions);
         }
         let right = self.relation(&join.right)?;
-        let has_subquery = |condition: &&Expr| {
-            kind == JoinKind::Inner
-                && condition.exists(|part| Ok(HiddenSubquery::of(part).is_some())).unwrap_or(false)
-        };
-        let (later, conditions): (Vec<&Expr>, Vec<&Expr>) = conditions.into_iter().partition(has_subquery);
+        let is_later = |condition: &&Expr| kind == JoinKind::Inner && has_subquery(condition);
+        let (later, conditions): (Vec<&Expr>, Vec<&Expr>) = conditions.into_iter().partition(is_later);
         let fields =
             [&self.graph.fields(left.node)[..left.width], &self.graph.fields(right.node)[..right.width]]
                 .concat();
@@ -361,7 +360,7 @@ impl<'a, 'b> Translator<'a, 'b> {
                 .iter()
                 .map(|column| join.left.schema().index_of_column(column))
                 .collect::<Result<_>>()?;
-            let inner = self.correlated(&left, &join.right, columns, &parameters)?;
+            let inner = self.correlated(left.node, &join.right, columns, &parameters)?;
             DependentJoin { outer: left, inner, parameters }.join(self.graph, kind, None)?
         };
         self.filter(joined, if is_unconditional { Vec::new() } else { conditions }, &join.schema)

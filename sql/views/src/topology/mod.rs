@@ -11,6 +11,7 @@ mod failure_stores;
 mod result;
 mod scan;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::error::DataFusionError;
@@ -62,8 +63,13 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
         Functions::new(&view.functions, plan.version, lowering.problems.shared_tally()).map_err(rejected)?;
     view.warn_of_skipped_tombstones(lowering.problems.tally());
     view.warn_of_shared_topics(lowering.problems.tally());
-    let add_store =
-        |name: &str| builder.add_state_store(StoreBuilder::key_value(name, bytes(), StateEntrySerde));
+    // An operator can keep its failures in the store of a later one.
+    let mut added_stores = BTreeSet::new();
+    let mut add_store = |name: &str| {
+        if added_stores.insert(name.to_owned()) {
+            builder.add_state_store(StoreBuilder::key_value(name, bytes(), StateEntrySerde));
+        }
+    };
     let failure_stores = failure_stores(plan);
     let mut outputs: Vec<Messages> = Vec::with_capacity(plan.nodes.len());
     for (id, node) in plan.nodes.iter().enumerate() {
@@ -95,7 +101,6 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
                     .ok_or(LoweringError::InvalidPlan("an operator needs an input"))?;
                 let mut stores = Vec::new();
                 if create().is_stateful() {
-                    add_store(&name);
                     stores.push(&*name);
                 }
                 let mut failures = None;
@@ -105,6 +110,7 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
                     let tally = lowering.problems.shared_tally();
                     failures = Some(FailureCounter::new(id, store.clone(), tally, Arc::clone(&reporter)));
                 }
+                stores.iter().for_each(|store| add_store(store));
                 let store = Arc::clone(&name);
                 let host = move || {
                     OperatorHost::new(create(), Arc::clone(&store), count, Arc::clone(&emitted))

@@ -17,11 +17,14 @@ VIEWS = [
     "CREATE VIEW large AS SELECT * FROM sale WHERE total > 5",
     'CREATE VIEW per_shop (shop) AS SELECT "Shop", sum(total), count(*) FROM large GROUP BY 1',
     "CREATE VIEW pairs (one, other) AS SELECT x.id, y.id FROM large x JOIN large y ON x.id + 1 = y.id",
+    '''CREATE VIEW late AS SELECT id AS "ID" FROM sale WHERE id IN (SELECT id FROM large) AND at > '2026-03-03 04:00' ''',
     "CREATE VIEW newest AS WITH sale AS (SELECT id, at::date AS day FROM large) SELECT * FROM sale ORDER BY id DESC LIMIT 3",
 ]
 QUERIES = [
     "SELECT * FROM per_shop",
     "SELECT id FROM large WHERE id = 7",
+    "WITH large AS (SELECT 77 AS id) SELECT id FROM public.large",
+    "SELECT to_jsonb(late) FROM late",
     "SELECT * FROM pairs, public.newest WHERE other = id",
     "WITH sale AS (SELECT 1 AS id), large AS (SELECT 2 AS id) SELECT shop, sum, large.id FROM per_shop, large, sale",
     "SELECT s.id, (SELECT count FROM per_shop WHERE shop = s.\"Shop\") FROM sale s WHERE s.id NOT IN (SELECT id FROM large)",
@@ -59,6 +62,9 @@ class PlainViews(unittest.TestCase):
 
         for statement in VIEWS:
             in_both(statement)
+        in_both("SET TIME ZONE 'Asia/Tokyo'")
+        pipeline.compare_batch("SELECT * FROM late")
+        in_both("SET TIME ZONE 'UTC'")
         for query in QUERIES:
             pipeline.create_view(query)
         self.check(pipeline)

@@ -4,6 +4,7 @@ import unittest
 from pathlib import Path
 
 import psycopg
+from psycopg.types.numeric import Int8
 
 from system.support.checks import eventually, require
 from system.views.deployment import postgres
@@ -13,13 +14,20 @@ CASES = Path(__file__).with_name("rules")
 ORDERED_QUERIES = [
     "SELECT 'z', count(*) FROM sale UNION ALL SELECT 'a', count(*) FROM shop UNION ALL SELECT 'm', count(*) FROM plan",
     "(SELECT id FROM sale ORDER BY id DESC LIMIT 2) UNION ALL (SELECT id FROM shop ORDER BY id)",
+    "(SELECT id FROM sale ORDER BY total, id LIMIT 2) UNION ALL SELECT 0",
+    "(SELECT shop_id, sum(total) FROM sale GROUP BY 1 ORDER BY 2 DESC, 1) UNION ALL SELECT NULL, sum(total) FROM sale",
+    "(SELECT id FROM sale ORDER BY total, id LIMIT 2) UNION ALL (SELECT id FROM shop ORDER BY name, id) UNION ALL SELECT 0 LIMIT 9",
+    "SELECT * FROM ((SELECT id FROM sale ORDER BY id) UNION ALL (SELECT id FROM shop ORDER BY id DESC)) both_tables WHERE id > 2",
+    " UNION ALL ".join(f"SELECT {number * 37 % 100}" for number in range(100)),
     "SELECT id, unnest(scores) FROM shop ORDER BY id DESC",
     "SELECT generate_series(20000, 1, -1)",
     "SELECT x, (SELECT count(*) FROM sale WHERE id > x) FROM (VALUES (9), (1), (5)) v(x)",
 ]
-# ksqlDB's grammar accepts these too, and would give other columns.
-PLAIN_QUERIES = [
+# ksqlDB's grammar accepts some of these too, and would give other columns.
+BATCH_QUERIES = [
     'SELECT id AS "ID", name AS "URL" FROM shop WHERE id = 1',
+    "SELECT p, ARRAY[p] FROM (SELECT id, top FROM plan) p",
+    "WITH RECURSIVE sale AS (SELECT 77 AS id) SELECT id FROM public.sale",
     "SELECT name ISNULL FROM shop",
     "SELECT id, name, id FROM shop WHERE id = 1",
     "SELECT rowtime, größe AS année FROM plan",
@@ -32,6 +40,8 @@ REJECTED = {
     "SELECT replace(email, 'ANN', '') FROM shop": "line 1:8: replace of citext",
     'SELECT lower(name COLLATE "C") FROM shop': "line 1:8: COLLATE within lower",
     "SELECT id BETWEEN SYMMETRIC 2 AND 1 FROM shop": "line 1:11: BETWEEN SYMMETRIC is not supported",
+    "SELECT DISTINCT ON (id) id, unnest(tags) FROM shop ORDER BY id": "a set-returning function with DISTINCT ON",
+    "CREATE MATERIALIZED VIEW whole AS SELECT sale FROM sale": "a whole row as a column",
     "SELECT FROM shop": "a result without columns",
 }
 
@@ -54,12 +64,25 @@ class Rules(unittest.TestCase):
         pipeline.compare_views()
         self.database.execute((CASES / "changes.sql").read_text())
         pipeline.compare_views()
-        for query in queries + PLAIN_QUERIES:
+        for query in queries + BATCH_QUERIES:
             pipeline.compare_batch(query)
         for query in ORDERED_QUERIES:
             pipeline.compare_batch(query, is_ordered=True)
         require(not pipeline.verdicts.report(), pipeline.verdicts.report())
         self.assertEqual(self.sql.view_warnings(), "")
+
+    def test_an_integer_parameter_keeps_its_type_and_is_no_position(self):
+        cases = {
+            "SELECT %s << 40": Int8(1),
+            "SELECT %s::text": -3,
+            "SELECT id * %s FROM shop WHERE id = 4": Int8(10**9),
+            "SELECT name FROM shop ORDER BY %s, id": 1,
+            "SELECT name FROM shop WHERE id = %s": 2,
+            "SELECT id FROM shop ORDER BY id FETCH FIRST %s ROWS ONLY": 2,
+        }
+        for query, value in cases.items():
+            with self.subTest(query):
+                self.assertEqual(self.sql.execute(query, [value]).fetchall(), self.database.execute(query, [value]).fetchall())
 
     def test_rejections_have_a_name_and_a_position(self):
         for query, message in REJECTED.items():

@@ -91,6 +91,8 @@ class TemporalJoins(unittest.TestCase):
         self.sql.execute("CREATE VIEW recent AS SELECT * FROM orders")
         self.sql.execute(f"CREATE MATERIALIZED VIEW priced AS {query}")
         self.expect("priced", [(1, 2)])
+        self.sql.execute(f"CREATE MATERIALIZED VIEW tested AS {query} WHERE r.rate IN (SELECT rate FROM rates)")
+        self.expect("tested", [(1, 2)])
         self.set_rate("eur", 3)
         self.deployment.producer.flush()
         self.expect(f"({query}) batch", [(1, 3)])
