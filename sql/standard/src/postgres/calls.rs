@@ -160,6 +160,9 @@ impl<'a> Binder<'a> {
             return Ok(CallResult::Value(now));
         }
         match name {
+            "uuid" if matches!(arguments[..], [Typed { kind: Some(SqlType::Bytes), .. }]) => {
+                return self.foreign_call(name, arguments);
+            }
             _ if CAST_NAMES.contains(&name) && arguments.len() == 1 => {
                 return self.cast(arguments.remove(0), &name.to_uppercase()).map(CallResult::Value);
             }
