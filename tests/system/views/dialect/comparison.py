@@ -19,6 +19,7 @@ OWN_TYPES = "bool bytea int2 int4 int8 float4 float8 numeric bpchar uuid json js
 OWN_OIDS = {oid for name in OWN_TYPES.split() for oid in (psycopg.postgres.types[name].oid, psycopg.postgres.types[name].array_oid)}
 ARRAY_OIDS = {kind.array_oid for kind in psycopg.postgres.types}
 TEXT_ARRAY = 1009
+FIRST_USER_OID = 16384
 FLOATS = {700, 701}
 # Functions such as `stddev` and `sum` of floats depend on the order of their input.
 FLOAT_DIGITS = 11
@@ -31,11 +32,19 @@ class Result:
     rows: list
 
 
+def _compared_type(connection, oid):
+    if oid in OWN_OIDS:
+        return oid
+    if oid >= FIRST_USER_OID:
+        (is_array,) = connection.execute("SELECT typcategory = 'A' FROM pg_type WHERE oid = %s", [oid]).fetchone()
+        return TEXT_ARRAY if is_array else TEXT
+    return TEXT_ARRAY if oid in ARRAY_OIDS else TEXT
+
+
 def result_of(connection, sql):
     result = connection.execute(sql).pgresult
     columns = range(result.nfields)
-    types = [result.ftype(column) for column in columns]
-    types = [oid if oid in OWN_OIDS else TEXT_ARRAY if oid in ARRAY_OIDS else TEXT for oid in types]
+    types = [_compared_type(connection, result.ftype(column)) for column in columns]
 
     def cell(row, column):
         value = result.get_value(row, column)
