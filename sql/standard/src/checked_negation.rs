@@ -3,26 +3,18 @@
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, Result};
-use datafusion::logical_expr::expr_rewriter::NamePreserver;
-use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_postgres::ResolvedCall;
 
+use crate::expression_rewrite::rewrite_expressions;
 use crate::postgres::PostgresFunction;
 use crate::shared::QueryResources;
 
 pub(super) fn check_negations(plan: LogicalPlan, resources: &QueryResources) -> Result<LogicalPlan> {
-    let rewritten = plan.transform_up_with_subqueries(|node| {
-        let schema = merge_schema(&node.inputs());
-        let names = NamePreserver::new(&node);
-        node.map_expressions(|expression| {
-            let name = names.save(&expression);
-            let rewritten = expression.transform_up(|part| checked(part, &schema, resources))?;
-            Ok(rewritten.update_data(|expression| name.restore(expression)))
-        })
-    });
-    Ok(rewritten?.data)
+    rewrite_expressions(plan, &|expression, place| {
+        expression.transform_up(|part| checked(part, &place.schema, resources))
+    })
 }
 
 fn checked(expression: Expr, schema: &DFSchema, resources: &QueryResources) -> Result<Transformed<Expr>> {

@@ -14,9 +14,7 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, Result, ScalarValue, plan_err};
-use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::planner::RawBinaryExpr;
-use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ExprSchemable, LogicalPlan, ScalarUDF, Volatility, WindowFrame, WindowFrameUnits,
     cast, create_udf,
@@ -88,20 +86,13 @@ fn is_date(expression: &Expr, schema: &DFSchema) -> bool {
 
 /// Rewrites the comparisons and sort keys of intervals.
 pub(super) fn compare_by_length(plan: LogicalPlan) -> Result<LogicalPlan> {
-    let rewritten = plan.transform_up_with_subqueries(|node| {
-        let schema = merge_schema(&node.inputs());
-        let names = NamePreserver::new(&node);
-        let is_sort = matches!(node, LogicalPlan::Sort(_));
-        node.map_expressions(|expression| {
-            let name = names.save(&expression);
-            let rewritten = expression.transform_up(|part| with_lengths(part, &schema))?;
-            if is_sort && is_interval(&rewritten.data, &schema) {
-                return Ok(Transformed::yes(length_of(&rewritten.data)));
-            }
-            Ok(rewritten.update_data(|expression| name.restore(expression)))
-        })
-    });
-    Ok(rewritten?.data)
+    crate::expression_rewrite::rewrite_expressions(plan, &|expression, place| {
+        let rewritten = expression.transform_up(|part| with_lengths(part, &place.schema))?;
+        if place.is_sort_key && is_interval(&rewritten.data, &place.schema) {
+            return Ok(Transformed::yes(length_of(&rewritten.data)));
+        }
+        Ok(rewritten)
+    })
 }
 
 /// Returns the sort keys of a call that lengths cannot replace: `DISTINCT` needs them to be arguments, and the offsets of a

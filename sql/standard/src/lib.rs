@@ -41,6 +41,7 @@ mod columns;
 mod context;
 mod differences;
 mod expression_growth;
+mod expression_rewrite;
 mod foreign_syntax;
 mod inlined_size;
 mod intervals;

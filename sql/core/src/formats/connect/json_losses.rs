@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-/// What the types of the columns do not hold.
+/// The parts of a record that its columns cannot hold.
 #[derive(Default)]
 pub(in crate::formats) struct Losses {
     pub(super) misfit: Misfit,
