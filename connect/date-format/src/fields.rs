@@ -2,7 +2,7 @@
 
 use jiff::Span;
 use jiff::civil::{Date, DateTime};
-use jiff::tz::TimeZone;
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -28,8 +28,17 @@ impl Fields {
     #[must_use]
     pub fn milliseconds(&self, zone: &TimeZone) -> Option<i64> {
         let zone = self.zone.as_ref().unwrap_or(zone);
-        let zoned = zone.to_ambiguous_zoned(self.date_time()?).compatible().ok()?;
-        Some(zoned.timestamp().as_millisecond())
+        let local = self.date_time()?;
+        let ambiguous = zone.to_ambiguous_timestamp(local);
+        match (ambiguous.compatible(), ambiguous.offset()) {
+            (Ok(timestamp), _) => Some(timestamp.as_millisecond()),
+            // jiff's timestamps end before 9999-12-31, which applications use for "never".
+            (Err(_), AmbiguousOffset::Unambiguous { offset }) => {
+                let since_epoch = local.duration_since(DateTime::constant(1970, 1, 1, 0, 0, 0, 0));
+                i64::try_from((since_epoch - offset.duration_since(Offset::UTC)).as_millis()).ok()
+            }
+            (Err(_), _) => None,
+        }
     }
 
     /// Returns days since 1970-01-01, or `None` if the date is incomplete or invalid.
