@@ -30,11 +30,11 @@ pub(crate) fn cast(value: &Value, from: &SqlType, to: &SqlType, zone: &TimeZone)
                 .collect::<Outcome<_>>()
                 .map(Value::structure)
         }
-        (SqlType::Exact(ExactType::Char(_)), SqlType::String) => {
+        (SqlType::Exact(ExactType::Char(_)), _) if to.is_text() => {
             Ok(Value::text(text_of(value).trim_end_matches(' ')))
         }
         // Unlike the output, the cast shows a mask that covers the whole address.
-        (_, SqlType::String) if name_of(from) == Some("inet") && !text_of(value).contains('/') => {
+        _ if to.is_text() && name_of(from) == Some("inet") && !text_of(value).contains('/') => {
             Ok(Value::text(format!(
                 "{}/{}",
                 text_of(value),

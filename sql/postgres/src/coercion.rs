@@ -31,6 +31,7 @@ pub fn widened(kind: &SqlType) -> SqlType {
         SqlType::Time => SqlType::EXACT_TIME,
         SqlType::Timestamp => SqlType::EXACT_TIMESTAMP,
         SqlType::Exact(ExactType::Char(_)) => SqlType::BPCHAR,
+        SqlType::Exact(ExactType::Varchar(_)) => SqlType::VARCHAR,
         SqlType::Array(element) => SqlType::Array(Box::new(widened(element))),
         other => other.clone(),
     }
@@ -46,7 +47,8 @@ fn ranked(kind: &SqlType) -> (Category, u8) {
         SqlType::REAL => (Category::Number, 4),
         SqlType::Double => (Category::Number, 5),
         SqlType::BPCHAR => (Category::String, 0),
-        SqlType::String => (Category::String, 1),
+        SqlType::VARCHAR => (Category::String, 1),
+        SqlType::String => (Category::String, 2),
         SqlType::Date => (Category::DateTime, 0),
         SqlType::EXACT_TIMESTAMP => (Category::DateTime, 1),
         SqlType::TIMESTAMPTZ => (Category::DateTime, 2),
@@ -78,7 +80,9 @@ pub fn cast_context(from: &SqlType, to: &SqlType) -> Option<CastContext> {
             };
             from.iter().zip(&to).all(is_implicit).then_some(CastContext::Implicit)
         }
-        (_, SqlType::String) if name_of(from) == Some(CITEXT) => Some(CastContext::Implicit),
+        (_, SqlType::String | SqlType::VARCHAR) if name_of(from) == Some(CITEXT) => {
+            Some(CastContext::Implicit)
+        }
         (_, SqlType::NUMERIC) if name_of(from) == Some(MONEY) => Some(CastContext::Explicit),
         (_, SqlType::JSON | SqlType::JSONB) if name_of(from) == Some(HSTORE) => Some(CastContext::Explicit),
         (SqlType::EXACT_TIME, SqlType::INTERVAL) => Some(CastContext::Implicit),
@@ -146,10 +150,12 @@ pub fn common_type(one: &SqlType, other: &SqlType) -> Option<SqlType> {
             };
             return fields.iter().zip(others).map(field).collect::<Option<_>>().map(SqlType::Struct);
         }
-        // Each of `character` and `text` converts to the other implicitly, so the first is kept.
-        (SqlType::Exact(ExactType::Char(_)), SqlType::String) => return Some(SqlType::BPCHAR),
-        (SqlType::String, kind) | (kind, SqlType::String) if name_of(kind) == Some(CITEXT) => {
-            return Some(SqlType::String);
+        // Each string type converts to the others implicitly, so the first is kept.
+        _ if category(one) == Category::String && category(other) == Category::String => {
+            return Some(widened(one));
+        }
+        (text, kind) | (kind, text) if text.is_text() && name_of(kind) == Some(CITEXT) => {
+            return Some(widened(text));
         }
         _ => {}
     }
@@ -170,7 +176,10 @@ pub fn comparison_type(one: &SqlType, other: &SqlType) -> Option<SqlType> {
     Some(match (common, Digits::of(one).zip(Digits::of(other))) {
         (SqlType::NUMERIC, Some((one, other))) => one.max(other).to_type(),
         (SqlType::REAL, _) if one != other => SqlType::Double,
+        // `varchar` has no operators of its own. It takes those of a `char(n)` beside it, and otherwise those of `text`.
         (SqlType::BPCHAR, _) if *other == SqlType::String => SqlType::String,
+        (SqlType::VARCHAR, _) if widened(other) == SqlType::BPCHAR => SqlType::BPCHAR,
+        (kind, _) if kind.is_text() => SqlType::String,
         (common, _) => common,
     })
 }

@@ -30,16 +30,18 @@ pub(super) const NUMERIC: u32 = 1700;
 pub(super) const UUID: u32 = 2950;
 pub(super) const JSONB: u32 = 3802;
 const BPCHAR: u32 = 1042;
+const VARCHAR: u32 = 1043;
 const RECORD: u32 = 2249;
 
 /// The type of the arrays of each type.
-pub(super) const ARRAYS: [(u32, u32); 19] = [
+pub(super) const ARRAYS: [(u32, u32); 20] = [
     (BOOL, 1000),
     (BYTEA, 1001),
     (INT2, 1005),
     (INT4, 1007),
     (TEXT, 1009),
     (BPCHAR, 1014),
+    (VARCHAR, 1015),
     (INT8, 1016),
     (FLOAT4, 1021),
     (FLOAT8, 1022),
@@ -84,6 +86,7 @@ fn postgres_type(kind: &SqlType) -> (u32, i16, &'static str) {
             ExactType::Real => (FLOAT4, 4, "real"),
             ExactType::Numeric => (NUMERIC, -1, "numeric"),
             ExactType::Char(_) => (BPCHAR, -1, "character"),
+            ExactType::Varchar(_) => (VARCHAR, -1, "character varying"),
             ExactType::Uuid => (UUID, 16, "uuid"),
             ExactType::Enum(_) | ExactType::Opaque(_) => (TEXT, -1, "text"),
             ExactType::Json => (JSON, -1, "json"),

@@ -38,24 +38,19 @@ impl ViewPlan {
     /// stores tombstones.
     pub const KSQLDB_VERSION: u32 = 4;
     /// Version 5 adds the `postgres` dialect (`settings`, exact types and `Function::Postgres`), and the function that
-    /// compares the intervals of the other dialect.
-    pub const POSTGRES_VERSION: u32 = 5;
-    /// Version 6 adds temporal joins and `plain_views`.
-    pub const VERSION: u32 = 6;
+    /// compares the intervals of the other dialect. Version 6 adds temporal joins and `plain_views`, and version 7 the
+    /// type `varchar`.
+    pub const VERSION: u32 = 7;
 
-    /// Returns the version of a new plan: the lowest that has its features, so that older servers can run most plans.
+    /// Returns the version of a new plan: 4 if that has its features, so that older servers can run it.
     pub(crate) fn required_version(&self) -> u32 {
         let interval_length = Function::Named(INTERVAL_LENGTH.to_owned());
         let mut expressions = self.nodes.iter().flat_map(|node| node.operator.expressions());
-        if self.has_temporal_join() || !self.plain_views.is_empty() {
-            Self::VERSION
-        } else if self.settings.dialect.is_ksqldb()
-            && !expressions.any(|scalar| scalar.calls(&interval_length) || scalar.calls_postgres())
-        {
-            Self::KSQLDB_VERSION
-        } else {
-            Self::POSTGRES_VERSION
-        }
+        let has_later_features = !self.settings.dialect.is_ksqldb()
+            || self.has_temporal_join()
+            || !self.plain_views.is_empty()
+            || expressions.any(|scalar| scalar.calls(&interval_length) || scalar.calls_postgres());
+        if has_later_features { Self::VERSION } else { Self::KSQLDB_VERSION }
     }
 
     /// Returns whether the result depends on when its input was read, so that it cannot be computed again.

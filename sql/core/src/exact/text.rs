@@ -20,6 +20,7 @@ pub fn type_name(kind: &SqlType) -> String {
         SqlType::Timestamp => "timestamp without time zone".to_owned(),
         &SqlType::TIMESTAMPTZ => "timestamp with time zone".to_owned(),
         SqlType::Exact(ExactType::Char(Some(length))) => format!("character({length})"),
+        SqlType::Exact(ExactType::Varchar(Some(length))) => format!("character varying({length})"),
         SqlType::Exact(ExactType::Enum(declared)) => declared.name.to_string(),
         SqlType::Exact(ExactType::Opaque(name)) => name.to_string(),
         SqlType::Array(element) => format!("{}[]", type_name(element)),
@@ -78,10 +79,10 @@ pub fn to_text(value: &Value, kind: &SqlType, zone: &TimeZone) -> Option<String>
 /// Parses the value of a column. Unlike a cast, it cuts off only spaces.
 pub fn parse_assigned(text: &str, kind: &SqlType, zone: &TimeZone) -> Result<Value, ValueError> {
     match kind {
-        SqlType::Exact(ExactType::Char(Some(length)))
+        SqlType::Exact(ExactType::Char(Some(length)) | ExactType::Varchar(Some(length)))
             if text.trim_end_matches(' ').chars().count() > *length as usize =>
         {
-            Err(ValueError::undefined(format!("value too long for type {kind}")))
+            Err(ValueError::undefined(format!("value too long for type {}", type_name(kind))))
         }
         _ => parse_text(text, kind, zone),
     }
@@ -119,7 +120,12 @@ pub fn parse_text(text: &str, kind: &SqlType, zone: &TimeZone) -> Result<Value, 
         SqlType::Decimal { precision, scale } => {
             Value::Decimal(text.parse::<Numeric>()?.fit(*precision, scale.cast_signed())?.to_decimal(*scale)?)
         }
-        SqlType::String | SqlType::Exact(ExactType::Opaque(_)) => Value::text(text),
+        SqlType::String | SqlType::Exact(ExactType::Varchar(None) | ExactType::Opaque(_)) => {
+            Value::text(text)
+        }
+        SqlType::Exact(ExactType::Varchar(Some(length))) => {
+            Value::text(text.chars().take(*length as usize).collect::<String>())
+        }
         SqlType::Exact(ExactType::Char(length)) => padded(text, *length),
         SqlType::Bytes => Value::Bytes(bytea(text).ok_or_else(invalid)?.into()),
         SqlType::Exact(ExactType::Uuid) => Value::text(uuid(text).ok_or_else(invalid)?),

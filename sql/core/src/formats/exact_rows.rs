@@ -72,6 +72,10 @@ pub(super) fn make(
     columns: &[Column],
     options: &FormatOptions,
 ) -> Result<Box<dyn RowFormat>, SchemaError> {
+    // The length of a `varchar` can grow in the database, so reading does not check it.
+    let as_text =
+        |column: &Column| Column { kind: column.kind.replacing_varchar(&SqlType::String), ..column.clone() };
+    let columns: &[Column] = &columns.iter().map(as_text).collect::<Vec<_>>();
     if columns.iter().any(|column| column.kind.has_exact_type()) {
         return Ok(Box::new(ExactRows::new(format, columns, options)?));
     }
@@ -103,7 +107,9 @@ pub(super) fn change_event_schema(exact: &ExactType) -> Schema {
         ExactType::Opaque(name) if **name == *exact::opaque::HSTORE => {
             named(SchemaKind::String, LogicalType::Json)
         }
-        ExactType::Char(_) | ExactType::Enum(_) | ExactType::Opaque(_) => Schema::new(SchemaKind::String),
+        ExactType::Char(_) | ExactType::Varchar(_) | ExactType::Enum(_) | ExactType::Opaque(_) => {
+            Schema::new(SchemaKind::String)
+        }
         ExactType::Uuid => named(SchemaKind::String, LogicalType::Uuid),
         ExactType::Json | ExactType::Jsonb => named(SchemaKind::String, LogicalType::Json),
         ExactType::Interval => named(SchemaKind::String, LogicalType::Interval),

@@ -7,7 +7,8 @@
 //! type                     stored as                             in ksqlDB
 //! smallint, real           INTEGER, DOUBLE                       the same
 //! numeric                  STRING: its digits                    DECIMAL(38, 10)
-//! char, uuid, json, others STRING: its output                    STRING
+//! char, varchar            STRING                                the same
+//! uuid, json, others       STRING: its output                    STRING
 //! interval                 BYTES: months, days, microseconds     STRING: ISO 8601
 //! time, timestamp(tz)      BIGINT: microseconds                  TIME, TIMESTAMP
 //! ```
@@ -31,6 +32,8 @@ pub enum ExactType {
     Numeric,
     /// Padded with spaces to its length, if it has one.
     Char(Option<u32>),
+    /// Unlike `text`, it is compared with a `char(n)` without its trailing spaces.
+    Varchar(Option<u32>),
     Uuid,
     Enum(Arc<EnumType>),
     Json,
@@ -56,6 +59,7 @@ impl SqlType {
     pub const REAL: Self = Self::Exact(ExactType::Real);
     pub const NUMERIC: Self = Self::Exact(ExactType::Numeric);
     pub const BPCHAR: Self = Self::Exact(ExactType::Char(None));
+    pub const VARCHAR: Self = Self::Exact(ExactType::Varchar(None));
     pub const UUID: Self = Self::Exact(ExactType::Uuid);
     pub const JSON: Self = Self::Exact(ExactType::Json);
     pub const JSONB: Self = Self::Exact(ExactType::Jsonb);
@@ -89,6 +93,24 @@ impl SqlType {
         }
     }
 
+    /// Returns whether it is `text` or `varchar`, which are stored and ordered alike.
+    pub fn is_text(&self) -> bool {
+        matches!(self, Self::String | Self::Exact(ExactType::Varchar(_)))
+    }
+
+    /// Replaces each `varchar` within the type.
+    pub fn replacing_varchar(&self, replacement: &Self) -> Self {
+        self.replacing_exact(&|exact| match exact {
+            ExactType::Varchar(_) => replacement.clone(),
+            other => Self::Exact(other.clone()),
+        })
+    }
+
+    /// Returns whether the types differ at most in `text` and `varchar`, so that no record or state can tell them apart.
+    pub fn has_values_of(&self, other: &Self) -> bool {
+        self.replacing_varchar(&Self::String) == other.replacing_varchar(&Self::String)
+    }
+
     /// Returns the type of the [`Value`](crate::value::Value)s that hold this type.
     pub fn stored(&self) -> Self {
         self.replacing_exact(&ExactType::stored)
@@ -118,6 +140,7 @@ impl ExactType {
             Self::Real => SqlType::Double,
             Self::Numeric
             | Self::Char(_)
+            | Self::Varchar(_)
             | Self::Uuid
             | Self::Enum(_)
             | Self::Json
@@ -146,6 +169,7 @@ impl ExactType {
             Self::Numeric => "NUMERIC",
             Self::Char(None) => "BPCHAR",
             Self::Char(Some(_)) => "CHAR",
+            Self::Varchar(_) => "CHARACTER VARYING",
             Self::Uuid => "UUID",
             Self::Enum(_) => "ENUM",
             Self::Json => "JSON",
@@ -163,7 +187,7 @@ impl fmt::Display for ExactType {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(self.base_name())?;
         match self {
-            Self::Char(Some(length)) => write!(formatter, "({length})"),
+            Self::Char(Some(length)) | Self::Varchar(Some(length)) => write!(formatter, "({length})"),
             Self::Enum(declared) => {
                 let labels = declared.labels.iter().map(|label| format!("'{}'", label.replace('\'', "''")));
                 write!(formatter, " {} ({})", quoted(&declared.name), labels.collect::<Vec<_>>().join(", "))

@@ -103,7 +103,8 @@ pub(crate) fn windows_per_record(window: WindowClause) -> Result<u128, AnalysisE
 fn check_timestamp(source: &Source) -> Result<(), AnalysisError> {
     let Some(timestamp) = &source.timestamp else { return Ok(()) };
     match source.schema.find(&timestamp.name).map(|column| &column.kind) {
-        None | Some(SqlType::Bigint | SqlType::Timestamp | SqlType::String) => Ok(()),
+        None | Some(SqlType::Bigint | SqlType::Timestamp) => Ok(()),
+        Some(kind) if kind.is_text() => Ok(()),
         Some(kind) => Err(AnalysisError::new(format!(
             "Timestamp column, `{}`, should be LONG(INT64), TIMESTAMP, or a String with a timestamp_format specified. It is {kind}.",
             timestamp.name

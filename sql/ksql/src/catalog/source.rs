@@ -150,16 +150,20 @@ impl Source {
     /// Returns whether both have the same keys, byte for byte.
     pub fn has_key_of(&self, other: &Self) -> bool {
         let key = self.schema.record_key();
-        let has_same_type =
-            |column: &Column| self.logical_types.get(&column.name) == other.logical_types.get(&column.name);
-        key == other.schema.record_key() && key.iter().all(has_same_type)
+        let other_key = other.schema.record_key();
+        let is_same = |own: &Column, known: &Column| {
+            own.name == known.name
+                && own.kind.has_values_of(&known.kind)
+                && self.logical_types.get(&own.name) == other.logical_types.get(&own.name)
+        };
+        key.len() == other_key.len() && key.iter().zip(&other_key).all(|(own, known)| is_same(own, known))
     }
 
     /// Returns a column that both have, with different types.
     pub fn retyped_column(&self, other: &Self) -> Option<&Column> {
         self.schema.value().find(|column| {
             other.schema.find(&column.name).is_some_and(|known| {
-                known.kind != column.kind
+                !known.kind.has_values_of(&column.kind)
                     || self.logical_types.get(&column.name) != other.logical_types.get(&column.name)
             })
         })

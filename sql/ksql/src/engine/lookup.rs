@@ -176,7 +176,7 @@ pub(super) fn check(
             let message = "A comparison condition on the key column cannot be combined with other comparisons such as an IN predicate";
             return Err(AnalysisError::new(message));
         }
-        let is_text = columns.iter().all(|column| column.kind == SqlType::String);
+        let is_text = columns.iter().all(|column| column.kind.is_text());
         if ranges > 0 && !(allows_ranges && columns.len() == 1 && is_text) {
             return Err(AnalysisError::new(SCAN));
         }

@@ -121,7 +121,8 @@ fn constant(expression: &Expression, kind: &SqlType) -> Option<Value> {
     match (kind, &value) {
         (SqlType::Integer, _) => i32::try_from(value.as_bigint()?).ok().map(Value::Integer),
         (SqlType::Bigint, _) => value.as_bigint().map(Value::Bigint),
-        (SqlType::String, Value::String(_)) | (SqlType::Bytes, Value::Bytes(_)) => Some(value),
+        (SqlType::Bytes, Value::Bytes(_)) => Some(value),
+        (_, Value::String(_)) if kind.is_text() => Some(value),
         _ => None,
     }
 }

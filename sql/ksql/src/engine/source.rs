@@ -208,7 +208,7 @@ impl EventTime {
             .ok_or_else(|| LoweringError::MissingTimestampColumn { name: timestamp.name.to_string() })?;
         let kind = source.schema.find(&timestamp.name).map(|column| &column.kind);
         let format = timestamp.format.as_deref();
-        let format = format.filter(|_| kind == Some(&SqlType::String));
+        let format = format.filter(|_| kind.is_some_and(SqlType::is_text));
         let format = format.map(|pattern| DateFormat::new(pattern, Dialect::DateTimeFormatter));
         let format = format.transpose()?;
         Ok(Self { place, format })

@@ -10,12 +10,11 @@ use super::cursor::{Parsed, Parser};
 const MAX_CHAR_LENGTH: u32 = 10 << 20;
 
 /// The types without parameters, by the words of their names.
-const POSTGRES_TYPES: [(&[&str], SqlType); 23] = [
+const POSTGRES_TYPES: [(&[&str], SqlType); 22] = [
     (&["TIMESTAMP", "WITH", "TIME", "ZONE"], SqlType::TIMESTAMPTZ),
     (&["TIMESTAMP", "WITHOUT", "TIME", "ZONE"], SqlType::EXACT_TIMESTAMP),
     (&["TIME", "WITHOUT", "TIME", "ZONE"], SqlType::EXACT_TIME),
     (&["DOUBLE", "PRECISION"], SqlType::Double),
-    (&["CHARACTER", "VARYING"], SqlType::String),
     (&["TIMESTAMPTZ"], SqlType::TIMESTAMPTZ),
     (&["INTERVAL"], SqlType::INTERVAL),
     (&["SMALLINT"], SqlType::SMALLINT),
@@ -47,6 +46,9 @@ impl Parser<'_> {
         }
         if self.is("DECIMAL") && !self.is_after(1, "(") && self.take("DECIMAL") {
             return Ok(Some(SqlType::NUMERIC));
+        }
+        if self.take_all(&["CHARACTER", "VARYING"]) {
+            return Ok(Some(SqlType::Exact(ExactType::Varchar(self.length()?))));
         }
         if let Some((_, kind)) = POSTGRES_TYPES.into_iter().find(|(words, _)| self.take_all(words)) {
             if kind == SqlType::String {

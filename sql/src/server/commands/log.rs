@@ -31,9 +31,8 @@ use crate::session::{CommandDetails, Transition};
 /// The planner version. Since version 2, `CREATE OR REPLACE` may rebuild. Versions 3 to 6 have the plans of materialized
 /// views in their versions 1 to 4. Version 7 adds replacements, refreshes, `CASCADE` and tables without a key.
 /// Version 8 adds the view plans of version 5, and the types of the `postgres` dialect. Version 9 adds plain views, and the
-/// view plans of version 6.
-const VERSION: u32 = 9;
-const VERSION_OF_EXACT_TYPES: u32 = 8;
+/// view plans of version 6. Version 10 adds the type `varchar`, and the view plans of version 7.
+const VERSION: u32 = 10;
 const VERSION_OF_REPLACEMENTS: u32 = 7;
 /// The version of the other statements about views.
 const VERSION_OF_VIEWS: u32 = 6;
@@ -102,12 +101,7 @@ impl Command {
         Self { version: VERSION_OF_REPLACEMENTS, ..self }
     }
 
-    /// Marks a statement with a view plan of version 5, or with a type of the `postgres` dialect.
-    pub(crate) fn with_exact_types_version(self) -> Self {
-        Self { version: VERSION_OF_EXACT_TYPES, ..self }
-    }
-
-    /// Marks a statement about a plain view, or with a view plan of version 6.
+    /// Marks a statement about a plain view, with a type of the `postgres` dialect, or with the latest view plan.
     pub(crate) fn with_latest_version(self) -> Self {
         Self { version: VERSION, ..self }
     }

@@ -190,9 +190,8 @@ pub(crate) fn command_of(parsed: &ParsedStatement, session: &Session, properties
         | Statement::RefreshTable(name)
             if session.future_catalog().source(name).is_some_and(is_exact) =>
         {
-            command.with_exact_types_version()
+            command.with_latest_version()
         }
-        _ if plan_version == Some(ViewPlan::POSTGRES_VERSION) => command.with_exact_types_version(),
         _ if plan_version == Some(ViewPlan::VERSION) => command.with_latest_version(),
         _ => command,
     }

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemill_sql_core::formats::debezium::unquoted_name;
-use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_core::schema::{ExactType, SqlType};
 use tidemill_sql_ksql::ast::{ComparisonOperator, ExpressionKind, Query, SelectItem, SourceKind};
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::parser::token_texts;
@@ -75,7 +75,7 @@ pub(super) fn is_lookup(query: &Query, source: &Source) -> bool {
         (&key.kind, &right.kind),
         (SqlType::Integer | SqlType::Bigint, ExpressionKind::Integer(_))
             | (SqlType::Bigint, ExpressionKind::Bigint(_))
-            | (SqlType::String, ExpressionKind::String(_))
+            | (SqlType::String | SqlType::Exact(ExactType::Varchar(_)), ExpressionKind::String(_))
     );
     let is_of_key = matches!(&left.kind, ExpressionKind::Column { name, .. } if *name == key.name);
     let is_table = source.kind == SourceKind::Table && source.topic.key.window.is_none();

@@ -188,6 +188,9 @@ impl<'a> Binder<'a> {
             ("count", [_]) => self.count(arguments.remove(0), clauses),
             ("sum", [kind]) if is_additive(kind) => self.sum(arguments.remove(0), clauses),
             ("avg", [kind]) if is_additive(kind) => self.average(arguments.remove(0), clauses),
+            ("min" | "max", [SqlType::VARCHAR]) => {
+                self.extreme(name, self.convert(arguments.remove(0), &SqlType::String)?, clauses)
+            }
             ("min" | "max", [_]) => self.extreme(name, arguments.remove(0), clauses),
             ("bool_and" | "every" | "bool_or", [_]) => {
                 let value = self.coerce(arguments.remove(0), &SqlType::Boolean, name)?;

@@ -10,7 +10,7 @@ use datafusion::arrow::datatypes::Field;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column, DataFusionError};
 use datafusion::execution::SessionState;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableSource, ident};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, TableSource, ident};
 use datafusion::sql::sqlparser::ast::{self, Spanned};
 use datafusion::sql::sqlparser::tokenizer::Span;
 use tidemill_sql_core::exact::{TimeZone, ValueError};
@@ -23,7 +23,7 @@ use super::row_order::OrderUse;
 use super::scope::Level;
 use super::spelling::catalog_name;
 use super::typed::{Typed, array_of};
-use crate::columns::arrow_type;
+use crate::columns::{arrow_type, sql_type};
 use crate::context::PlannedQuery;
 use crate::foreign_syntax::at;
 use crate::shared::{QueryResources, TemplatePlanner};
@@ -187,6 +187,15 @@ impl<'a> Binder<'a> {
         let id = format!("{}#{}", catalog_name(name), self.types.len());
         self.types.insert(id.clone(), kind.clone());
         PlanColumn { id, kind }
+    }
+
+    /// Creates a column for an expression over `input` whose Postgres type is not needed. It has the stored type.
+    pub(super) fn column_for(&mut self, name: &str, expr: &Expr, input: &LogicalPlan) -> Bound<PlanColumn> {
+        let data_type = expr.get_type(input.schema())?;
+        match sql_type(&data_type) {
+            Some(kind) => Ok(self.new_column(name, kind)),
+            None => unsupported(format_args!("a value of the type {data_type}")),
+        }
     }
 
     pub(super) fn level(&mut self) -> &mut Level<'a> {

@@ -6,7 +6,7 @@ use datafusion::sql::sqlparser::ast::{self, FunctionArg, FunctionArgExpr, Functi
 use tidemill_sql_core::exact::Interval;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Value;
-use tidemill_sql_postgres::{Resolution, ResolutionError, internal, is_defined, resolve};
+use tidemill_sql_postgres::{Resolution, ResolutionError, comparison_type, internal, is_defined, resolve};
 
 use super::binder::{Binder, Bound, error, unsupported};
 use super::foreign::arrow_interval;
@@ -245,11 +245,12 @@ impl<'a> Binder<'a> {
                 Ok(Typed::new(binary_expr(operands[0].expr.clone(), operator, shift), SqlType::Timestamp))
             }
             // ksqlDB's concatenation, which Postgres does not have.
-            (
-                "+",
-                [Some(SqlType::String), None | Some(SqlType::String)] | [None, Some(SqlType::String)],
-                _,
-            ) => self.resolved("||", operands),
+            ("+", [Some(text), None] | [None, Some(text)], _) if text.is_text() => {
+                self.resolved("||", operands)
+            }
+            ("+", [Some(left), Some(right)], _) if left.is_text() && right.is_text() => {
+                self.resolved("||", operands)
+            }
             _ => self.resolved(symbol, operands),
         }
     }
@@ -282,7 +283,7 @@ impl<'a> Binder<'a> {
         }
     }
 
-    fn conditional(&mut self, name: &str, arguments: Vec<Typed>) -> Bound<Typed> {
+    fn conditional(&mut self, name: &str, mut arguments: Vec<Typed>) -> Bound<Typed> {
         if arguments.is_empty() || (name == "nullif" && arguments.len() != 2) {
             return no_overload(name, &arguments, ResolutionError::NoMatch);
         }
@@ -290,6 +291,10 @@ impl<'a> Binder<'a> {
             let first = self.copy(&arguments[0])?;
             let is_equal = self.compare(first, Operator::Eq, arguments[1].clone())?;
             // The result has the type of the comparison's operand. Integers are compared without a conversion.
+            if let [Some(SqlType::VARCHAR), other] = [&arguments[0].kind, &arguments[1].kind] {
+                let compared = comparison_type(&SqlType::VARCHAR, other.as_ref().unwrap_or(&SqlType::String));
+                arguments[0] = self.convert(arguments[0].clone(), &compared.unwrap_or(SqlType::String))?;
+            }
             let (values, kind) = self.unify(arguments.clone(), "NULLIF")?;
             let is_exact =
                 |kind: &SqlType| matches!(*kind, SqlType::SMALLINT | SqlType::Integer | SqlType::Bigint);

@@ -68,7 +68,7 @@ impl<'a> Binder<'a> {
             "TIMESTAMP" => SqlType::EXACT_TIMESTAMP,
             "TIME" => SqlType::EXACT_TIME,
             "DEC" => SqlType::NUMERIC,
-            "CHAR VARYING" => SqlType::String,
+            "VARCHAR" | "CHAR VARYING" => SqlType::VARCHAR,
             "CITEXT" => SqlType::Exact(ExactType::Opaque(CITEXT.into())),
             _ => match parse_column_type(name)
                 .ok()
@@ -103,7 +103,7 @@ impl<'a> Binder<'a> {
                     scale => Modifier::Numeric { precision: *precision, scale },
                 }
             }
-            (SqlType::String, [length @ (1..)]) => Modifier::Length(*length),
+            (SqlType::String | &SqlType::VARCHAR, [length @ (1..)]) => Modifier::Length(*length),
             (
                 &SqlType::EXACT_TIME | &SqlType::EXACT_TIMESTAMP | &SqlType::TIMESTAMPTZ | &SqlType::INTERVAL,
                 [digits @ (0..)],
@@ -130,7 +130,9 @@ impl<'a> Binder<'a> {
             Some(_) if matches!(kind, SqlType::Array(_)) => {
                 unsupported(format_args!("the modifier in the array type {written}"))
             }
-            Some(Modifier::Length(length)) => self.resolved("left", vec![value, Typed::integer(length)]),
+            Some(Modifier::Length(length)) => {
+                self.convert(self.resolved("left", vec![value, Typed::integer(length)])?, &kind)
+            }
             Some(Modifier::Fraction(digits)) => {
                 self.call(internal::ROUND_SECONDS, vec![value, Typed::integer(digits)], kind)
             }

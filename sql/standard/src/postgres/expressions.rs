@@ -360,7 +360,8 @@ impl<'a> Binder<'a> {
             }
             (_, SqlType::JSONB) => match self.expression(index)? {
                 key @ Typed {
-                    kind: None | Some(SqlType::String | SqlType::Integer | SqlType::SMALLINT),
+                    kind:
+                        None | Some(SqlType::String | SqlType::VARCHAR | SqlType::Integer | SqlType::SMALLINT),
                     ..
                 } => (key, SqlType::JSONB),
                 key => return unsupported(format_args!("a subscript of type {}", key.type_name())),

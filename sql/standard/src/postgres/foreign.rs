@@ -50,7 +50,7 @@ impl Binder<'_> {
             None if let Expr::Literal(ScalarValue::Int32(Some(number)), _) = value.expr => {
                 lit(i64::from(number))
             }
-            None if kind.has_exact_type() => {
+            None if !kind.has_values_of(&kind.in_ksqldb()) => {
                 self.call(internal::IN_KSQLDB, vec![value], kind.in_ksqldb())?.expr
             }
             None => value.expr,

@@ -6,7 +6,7 @@ use datafusion::common::{Column, JoinType, TableReference};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use datafusion::sql::sqlparser::ast::{self, JoinConstraint, JoinOperator, TableAlias, TableFactor};
 use tidemill_sql_core::formats::debezium::field_name;
-use tidemill_sql_core::schema::is_pseudo;
+use tidemill_sql_core::schema::{SqlType, is_pseudo};
 use tidemill_sql_ksql::ast::SourceKind;
 
 use super::binder::{Binder, Bound, Positioned, error, one_row, project, unsupported};
@@ -167,7 +167,9 @@ impl<'a> Binder<'a> {
         let mut values = Vec::new();
         let mut columns = Vec::new();
         for declared in source_columns(source, environment.query) {
-            let column = self.new_column(&declared.name, declared.kind);
+            // A view outlives the length of a `varchar`, which the database can raise.
+            let kind = declared.kind.replacing_varchar(&SqlType::VARCHAR);
+            let column = self.new_column(&declared.name, kind);
             values
                 .push(Expr::Column(Column::new(Some(reference.clone()), &*declared.name)).alias(&column.id));
             columns.push(NamedColumn {

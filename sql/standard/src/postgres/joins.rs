@@ -2,7 +2,7 @@
 
 use datafusion::common::JoinType;
 use datafusion::functions::core::expr_fn::coalesce;
-use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Operator, lit};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Operator, lit};
 use datafusion::sql::sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 use tidemill_sql_core::formats::debezium::field_name;
 use tidemill_sql_core::schema::SqlType;
@@ -14,7 +14,6 @@ use super::scope::{NamedColumn, PRESENCE, Scope, find};
 use super::spelling::{means, spelled};
 use super::subqueries::{has_subquery, outer_columns, read_columns};
 use super::table_functions::TableFunction;
-use crate::columns::sql_type;
 
 fn join_parts(operator: &JoinOperator) -> Bound<(JoinType, &JoinConstraint)> {
     Ok(match operator {
@@ -156,8 +155,7 @@ impl<'a> Binder<'a> {
                 read.iter().any(|id| inputs[input].schema().has_column_with_unqualified_name(id))
             };
             let side = [0, 1].into_iter().find(|side| !reads(1 - side))?;
-            let kind = sql_type(&part.get_type(inputs[side].schema()).ok()?)?;
-            let column = self.new_column("SUBQUERY", kind);
+            let column = self.column_for("SUBQUERY", part, inputs[side]).ok()?;
             values[side].push(part.clone().alias(&column.id));
             Some(column.expr())
         })?;

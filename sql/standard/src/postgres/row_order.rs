@@ -14,9 +14,8 @@ use super::binder::{Binder, Bound, PlanColumn, extend};
 use super::query::Rows;
 use super::scope::{Deferred, Scope};
 use super::typed::Typed;
-use crate::columns::sql_type;
 
-/// What follows an order. Each value includes the earlier ones.
+/// The operations that respect an order. Each value includes the earlier ones.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum OrderUse {
     /// Aggregates, window functions and `DISTINCT ON`, which hold their rows anyway.
@@ -101,7 +100,7 @@ impl Binder<'_> {
         let lists = std::mem::take(&mut self.level().unordered_lists);
         let scope = &self.level().scope;
         let mut keys = [input.keys.clone(), primary_keys(scope)].concat();
-        if lists.len() > 1 && scope.ranges.iter().any(|range| range.key.is_empty()) {
+        if scope.ranges.iter().any(|range| range.key.is_empty()) {
             for list in &lists {
                 keys.push(self.any_order_key(list.element.clone())?.sort(true, false));
             }
@@ -143,7 +142,7 @@ impl Binder<'_> {
         for (own, input) in inputs.into_iter().enumerate() {
             for key in keys[own] {
                 let data_type = key.expr.get_type(input.plan.schema())?;
-                let column = self.new_column("KEY", sql_type(&data_type).unwrap_or(SqlType::Bytes));
+                let column = self.column_for("KEY", &key.expr, &input.plan)?;
                 values[own].push(key.expr.clone().alias(&column.id));
                 values[1 - own].push(lit(ScalarValue::try_from(&data_type)?).alias(&column.id));
                 order.keys.push(key.with_expr(column.expr()));
@@ -157,8 +156,8 @@ impl Binder<'_> {
     pub(super) fn with_copied_keys(&mut self, mut rows: Rows) -> Bound<Rows> {
         let mut copies = Vec::new();
         for key in &mut rows.order.keys {
-            let kind = sql_type(&key.expr.get_type(rows.plan.schema())?).unwrap_or(SqlType::Bytes);
-            let column = self.new_column("KEY", kind.clone());
+            let column = self.column_for("KEY", &key.expr, &rows.plan)?;
+            let kind = column.kind.clone();
             let original = Typed::new(std::mem::replace(&mut key.expr, column.expr()), kind.clone());
             copies.push(self.call(internal::CAST, vec![original], kind)?.expr.alias(&column.id));
         }

@@ -129,7 +129,7 @@ impl Binder<'_> {
                     .map_or(Ok(Value::Null), |text| parse_text(text, to, &self.literal_zone))?;
                 Typed::literal(&value, to.clone())
             }
-            (Some(from), _) if from == to => Ok(typed),
+            (Some(from), _) if from.has_values_of(to) => Ok(Typed::new(typed.expr, to.clone())),
             (Some(SqlType::SMALLINT), SqlType::Integer) | (Some(SqlType::REAL), SqlType::Double) => {
                 Ok(Typed::new(typed.expr, to.clone()))
             }

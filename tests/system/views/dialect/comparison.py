@@ -15,7 +15,7 @@ from system.views.oracle import await_idle
 
 TEXT = 25
 # Other types are compared as `text`, and their arrays as `text[]`. A row of a table has a type of its own only in Postgres.
-OWN_TYPES = "bool bytea int2 int4 int8 float4 float8 numeric bpchar uuid json jsonb date time timestamp timestamptz interval"
+OWN_TYPES = "bool bytea int2 int4 int8 float4 float8 numeric bpchar varchar uuid json jsonb date time timestamp timestamptz interval"
 OWN_OIDS = {oid for name in OWN_TYPES.split() for oid in (psycopg.postgres.types[name].oid, psycopg.postgres.types[name].array_oid)}
 ARRAY_OIDS = {kind.array_oid for kind in psycopg.postgres.types}
 TEXT_ARRAY = 1009

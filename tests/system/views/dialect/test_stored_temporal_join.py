@@ -1,4 +1,4 @@
-"""Resumes a stored broker directory with plan version 6: a temporal join over a plain view, and the count of failed rows.
+"""Resumes stored broker directories with a temporal join over a plain view, the count of failed rows, and since plan version 7 a varchar.
 
 WRITE_FIXTURE=NAME writes stored/temporal/NAME.tar.gz with the current binary. An existing file is never replaced.
 """
@@ -19,6 +19,9 @@ STATEMENTS = [
     "CREATE VIEW valid AS SELECT * FROM orders WHERE id > 0",
     "CREATE MATERIALIZED VIEW priced AS SELECT o.id, r.rate FROM valid o JOIN rates FOR SYSTEM_TIME AS OF PROCTIME() r USING (currency)",
     "CREATE MATERIALIZED VIEW inverse AS SELECT currency, 6 / rate AS units FROM rates",
+    "CREATE TABLE codes (code CHARACTER VARYING(4) PRIMARY KEY, padded CHAR(3)) WITH (KAFKA_TOPIC='codes', FORMAT='JSON', PARTITIONS=2)",
+    "INSERT INTO codes VALUES ('a ', 'b'), ('c', 'a')",
+    "CREATE MATERIALIZED VIEW linked AS SELECT x.code, y.code AS other FROM codes x JOIN codes y ON x.code = y.padded",
 ]
 
 
@@ -52,3 +55,6 @@ class StoredTemporalJoin(unittest.TestCase):
                 expect(server, "SELECT * FROM priced", [(1, 2), (2, 6), (3, 3)])
                 expect(server, "SELECT id FROM valid", [(1,), (2,), (3,)])
                 expect_failures(server, has_failures=False)
+                if fixture.name != "views-6.tar.gz":
+                    server.execute("INSERT INTO codes VALUES ('b  ', 'x')")
+                    expect(server, "SELECT * FROM linked", [("a ", "c"), ("b  ", "a ")])

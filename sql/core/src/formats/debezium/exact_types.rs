@@ -11,7 +11,7 @@ use crate::exact::opaque::{COMPOSITE, HSTORE, MONEY};
 use crate::schema::{Column, EnumType, ExactType, SqlType};
 
 /// The captured types that compare as text does.
-const TEXT_TYPES: [&str; 4] = ["text", "varchar", "name", "bytea"];
+const TEXT_TYPES: [&str; 3] = ["text", "name", "bytea"];
 /// The captured types that a change event gives the schema of a type with other operators.
 const DISGUISED_TYPES: [&str; 4] = [HSTORE, MONEY, "bit", "varbit"];
 
@@ -67,6 +67,7 @@ fn exact_type(schema: &ConnectSchema, column: &ConnectSchema) -> Option<SqlType>
         (_, "string") => match name {
             "numeric" => ExactType::Numeric,
             "bpchar" => ExactType::Char(modifier.trim_end_matches(')').parse().ok()),
+            "varchar" => ExactType::Varchar(modifier.trim_end_matches(')').parse().ok()),
             _ if name.is_empty() || TEXT_TYPES.contains(&name) => return None,
             _ => ExactType::Opaque(name.into()),
         },

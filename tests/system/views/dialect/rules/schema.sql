@@ -15,3 +15,7 @@ CREATE TABLE device (id int PRIMARY KEY, labels hstore, price money, ip inet, ac
 INSERT INTO device VALUES
   (1, 'bb=>"say \"1\"", c=>NULL, a=>1', 1234567.5, '10.0.0.1', '1', '[2026-01-01 00:00Z,2026-07-01 00:00Z)', '(1,2.5)', '(Main,5)'),
   (2, '', -0.5, '::1/64', '0', '[2026-01-01 00:00Z,)', NULL, NULL);
+CREATE TABLE country (code char(3) PRIMARY KEY, label varchar(5), note text);
+INSERT INTO country VALUES ('de', 'de ', 'de '), ('fr', 'fr', 'fr'), ('usa', 'de', NULL);
+CREATE TABLE depot (code varchar(4) PRIMARY KEY, doc jsonb);
+INSERT INTO depot VALUES ('de ', '{"de ": 1}'), ('de', '{"de": 2}'), ('fr  ', NULL), ('it', NULL);
