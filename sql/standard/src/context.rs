@@ -111,7 +111,7 @@ pub async fn plan_query(
         });
     }
     let mut tables = HashMap::new();
-    for name in &query.sources {
+    for name in query.sources.iter().filter(|name| catalog.source(name).is_some()) {
         let table = context.table_provider(TableReference::bare(name.as_str())).await?;
         tables.insert(name.as_str(), provider_as_source(table));
     }

@@ -191,7 +191,14 @@ fn register_sources(
 ) -> Result<(), QueryError> {
     let failed = |error: DataFusionError| QueryError::DataFusion { message: error.message().into_owned() };
     for name in &query.sources {
-        let source = catalog.source(name).ok_or_else(|| QueryError::UnknownSource { name: name.clone() })?;
+        let source = match catalog.source(name) {
+            Some(source) => source,
+            None if query.settings.dialect.is_ksqldb() => {
+                return Err(QueryError::UnknownSource { name: name.clone() });
+            }
+            // The binder reports it, with its position.
+            None => continue,
+        };
         let table = SourceTable::new(source, query, reader)?;
         context.register_table(TableReference::bare(name.as_str()), Arc::new(table)).map_err(failed)?;
     }

@@ -64,6 +64,18 @@ pub(super) fn with_windows(mut plan: LogicalPlan, mut calls: Vec<Deferred>) -> B
     Ok(plan)
 }
 
+/// Returns whether a frame is invalid or always empty. An unbounded side has a NULL offset.
+fn is_reversed(frame: &WindowFrame) -> bool {
+    use WindowFrameBound::{CurrentRow, Following, Preceding};
+    match (&frame.start_bound, &frame.end_bound) {
+        (Following(offset), _) | (_, Preceding(offset)) if offset.is_null() => true,
+        (Preceding(start), Preceding(end)) => !start.is_null() && start < end,
+        (Following(start), Following(end)) => !end.is_null() && start > end,
+        (Following(_), _) | (CurrentRow, Preceding(_)) => true,
+        _ => false,
+    }
+}
+
 impl<'a> Binder<'a> {
     /// Returns the specification of a window, followed by those that it extends. A window can name only an earlier one.
     fn specifications(&mut self, over: &'a WindowType) -> Bound<Vec<&'a WindowSpec>> {
@@ -132,6 +144,9 @@ impl<'a> Binder<'a> {
             }
         };
         let frame = WindowFrame::new_bounds(units, bound(&written.start_bound), bound(end));
+        if is_reversed(&frame) {
+            return unsupported("a frame that ends before it starts");
+        }
         let mut order = self.sort_exprs(&keys)?;
         frame.regularize_order_bys(&mut order)?;
         Ok(Window { partition, order, frame })

@@ -35,6 +35,9 @@ BATCH_QUERIES = [
 ]
 REJECTED = {
     "SELECT nme FROM shop WHERE id = 1": 'line 1:8: column "nme" does not exist. Did you mean name',
+    "SELECT 1 FROM shop JOIN nope USING (id)": 'line 1:25: relation "nope" does not exist',
+    "SELECT sum(id) OVER (ORDER BY id ROWS BETWEEN 1 FOLLOWING AND 1 PRECEDING) FROM shop": "line 1:8: a frame that ends before it starts",
+    "SELECT sum(id) OVER (ORDER BY id ROWS BETWEEN 1 PRECEDING AND 2 PRECEDING) FROM shop": "line 1:8: a frame that ends before it starts",
     "SELECT sum(price) FROM device": r"line 1:8: function sum\(money\) does not exist",
     "SELECT to_jsonb(device) FROM device": "line 1:8: a captured composite type cannot be converted to JSON",
     "SELECT replace(email, 'ANN', '') FROM shop": "line 1:8: replace of citext",
