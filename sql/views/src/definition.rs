@@ -219,7 +219,10 @@ pub fn view_query(
         let has_columns = |source: &&Arc<Source>| {
             scan.columns.iter().all(|column| {
                 is_system(&column.name)
-                    || source.schema.find(&column.name).is_some_and(|known| known.kind == column.kind)
+                    || source
+                        .schema
+                        .find(&column.name)
+                        .is_some_and(|known| known.kind.has_values_of(&column.kind))
             })
         };
         let source = catalog

@@ -73,9 +73,9 @@ pub(super) fn make(
     options: &FormatOptions,
 ) -> Result<Box<dyn RowFormat>, SchemaError> {
     // The length of a `varchar` can grow in the database, so reading does not check it.
-    let as_text =
+    let unchecked =
         |column: &Column| Column { kind: column.kind.replacing_varchar(&SqlType::String), ..column.clone() };
-    let columns: &[Column] = &columns.iter().map(as_text).collect::<Vec<_>>();
+    let columns: &[Column] = &columns.iter().map(unchecked).collect::<Vec<_>>();
     if columns.iter().any(|column| column.kind.has_exact_type()) {
         return Ok(Box::new(ExactRows::new(format, columns, options)?));
     }

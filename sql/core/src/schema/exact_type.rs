@@ -106,7 +106,7 @@ impl SqlType {
         })
     }
 
-    /// Returns whether the types differ at most in `text` and `varchar`, so that no record or state can tell them apart.
+    /// Returns whether the types differ at most in `text` and `varchar`, so that their records are alike.
     pub fn has_values_of(&self, other: &Self) -> bool {
         self.replacing_varchar(&Self::String) == other.replacing_varchar(&Self::String)
     }

@@ -51,7 +51,9 @@ impl<'a> SharedTopic<'a> {
         let first_key: Vec<&Column> = self.first.schema.key().collect();
         let second_key: Vec<&Column> = self.second.schema.key().collect();
         match (&first_key[..], &second_key[..]) {
-            ([first], [second]) if has_no_column_names(&self.first.topic.key) => first.kind == second.kind,
+            ([first], [second]) if has_no_column_names(&self.first.topic.key) => {
+                first.kind.has_values_of(&second.kind)
+            }
             _ => first_key == second_key,
         }
     }

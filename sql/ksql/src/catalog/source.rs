@@ -159,11 +159,12 @@ impl Source {
         key.len() == other_key.len() && key.iter().zip(&other_key).all(|(own, known)| is_same(own, known))
     }
 
-    /// Returns a column that both have, with different types.
+    /// Returns a column that both have, with different types. The length of a `varchar` changes no result.
     pub fn retyped_column(&self, other: &Self) -> Option<&Column> {
-        self.schema.value().find(|column| {
+        let unlimited = |column: &Column| column.kind.replacing_varchar(&SqlType::VARCHAR);
+        self.schema.columns.iter().find(|column| {
             other.schema.find(&column.name).is_some_and(|known| {
-                !known.kind.has_values_of(&column.kind)
+                unlimited(known) != unlimited(column)
                     || self.logical_types.get(&column.name) != other.logical_types.get(&column.name)
             })
         })

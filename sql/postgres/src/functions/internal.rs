@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 
 use tidemill_sql_core::exact::timestamp::{SECOND, is_finite};
 use tidemill_sql_core::exact::{self, Interval, IntervalUnit, ValueError};
-use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_core::schema::{ExactType, SqlType};
 use tidemill_sql_core::value::Value;
 
 use super::matching;
@@ -36,6 +36,8 @@ pub const SUBSCRIPT: &str = "$subscript";
 pub const SLICE: &str = "$slice";
 /// Applies the length of `varchar(n)[]`.
 pub const CUT_ELEMENTS: &str = "$cut_elements";
+/// Takes a text and a length, and fails if more than spaces would be cut off.
+pub const CHECK_LENGTH: &str = "$check_length";
 /// Takes a JSON object and a key, and returns the member as JSON or text, or as an array of either.
 pub const MEMBER: &str = "$member";
 /// Numbers the elements of the longest of some arrays.
@@ -83,6 +85,10 @@ pub(crate) const FUNCTIONS: &[Definition] = &[
             null => null.clone(),
         };
         Ok(Value::array(call.elements(0).iter().map(cut).collect()))
+    }),
+    strict("$check_length(text, int4) text", |call| {
+        let kind = SqlType::Exact(ExactType::Varchar(call.integer(1).try_into().ok()));
+        exact::parse_assigned(call.text(0), &kind, call.zone())
     }),
     strict("$member(any, text) any", member),
     nullable("$ordinals(any...) int8[]", |call| {

@@ -276,3 +276,24 @@ fn chain_of_tables_is_rebuilt_through_a_parallel_chain() {
     assert_eq!(ids(&session), ["CTAS_A_9", "CTAS_B_10", "CTAS_C_11"]);
     assert_eq!(schema(&session, "C"), "`ITEM` STRING KEY, `TOTAL` INTEGER");
 }
+
+#[test]
+fn a_stored_view_that_read_a_varchar_as_text_is_replayed() {
+    let properties = [("tidemill.dialect".to_owned(), "postgres".to_owned())].into();
+    let with_table = |kind: &str| {
+        let mut session = Session::new(&properties);
+        session
+            .execute(&format!(
+                "CREATE TABLE t (k {kind} PRIMARY KEY, n INT) WITH (kafka_topic='t', format='JSON');"
+            ))
+            .unwrap();
+        session
+    };
+    let view = "CREATE MATERIALIZED VIEW v AS SELECT * FROM t;";
+    let mut earlier = with_table("STRING");
+    earlier.execute(view).unwrap();
+    let mut replay = with_table("CHARACTER VARYING(4)");
+    replay.stored_plan = earlier.plan_of("V").cloned();
+    replay.execute_again(view).unwrap();
+    assert_eq!(replay.plan_of("V"), earlier.plan_of("V"));
+}

@@ -191,7 +191,8 @@ impl<'a> Binder<'a> {
                 let is_released = |argument: &Typed| {
                     let has_own_overload =
                         argument.kind == Some(SqlType::Bytes) && BYTEA_FUNCTIONS.contains(&name);
-                    !argument.settled_kind().has_exact_type() && !has_own_overload
+                    let kind = argument.settled_kind();
+                    kind.has_values_of(&kind.in_ksqldb()) && !has_own_overload
                 };
                 let failure = no_overload(name, &arguments, reason);
                 if arguments.iter().all(is_released) && reason == ResolutionError::NoMatch {
@@ -290,12 +291,13 @@ impl<'a> Binder<'a> {
         if name == "nullif" {
             let first = self.copy(&arguments[0])?;
             let is_equal = self.compare(first, Operator::Eq, arguments[1].clone())?;
-            // The result has the type of the comparison's operand. Integers are compared without a conversion.
+            // The result has the type of the comparison's operand.
             if let [Some(SqlType::VARCHAR), other] = [&arguments[0].kind, &arguments[1].kind] {
                 let compared = comparison_type(&SqlType::VARCHAR, other.as_ref().unwrap_or(&SqlType::String));
                 arguments[0] = self.convert(arguments[0].clone(), &compared.unwrap_or(SqlType::String))?;
             }
             let (values, kind) = self.unify(arguments.clone(), "NULLIF")?;
+            // Integers are compared without a conversion.
             let is_exact =
                 |kind: &SqlType| matches!(*kind, SqlType::SMALLINT | SqlType::Integer | SqlType::Bigint);
             let keeps_type = arguments[0]

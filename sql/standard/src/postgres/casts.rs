@@ -144,6 +144,20 @@ impl<'a> Binder<'a> {
         }
     }
 
+    /// As [`Self::cast`], but a text that is too long for its type is an error, as in a column.
+    pub(super) fn assigned(&self, mut value: Typed, written: &DataType) -> Bound<Typed> {
+        let length = match self.target(&written.to_string())? {
+            CastTarget { kind: SqlType::Exact(ExactType::Char(length)), .. } => length.map(u32::cast_signed),
+            CastTarget { kind: SqlType::VARCHAR, modifier: Some(Modifier::Length(length)) } => Some(length),
+            _ => None,
+        };
+        if let Some(length) = length {
+            value =
+                self.call(internal::CHECK_LENGTH, vec![value, Typed::integer(length)], SqlType::String)?;
+        }
+        self.cast(value, written)
+    }
+
     /// A cast of an array constructor applies to its elements.
     pub(super) fn written_cast(
         &mut self,

@@ -1,4 +1,4 @@
-//! Reduces the calls on `varchar`, `citext` and `hstore` to calls on `text` and `jsonb`.
+//! Reduces the calls on `citext` and `hstore` to calls on `text` and `jsonb`.
 
 use tidemill_sql_core::exact::opaque::{self, CITEXT, HSTORE};
 use tidemill_sql_core::schema::SqlType;
@@ -50,11 +50,9 @@ impl Binder<'_> {
             return unsupported(format_args!("{name} of citext, which ignores case,"));
         }
         let name = pattern_operator(name, &arguments);
-        // An array function keeps the type of its elements.
+        // An array function compares its elements as `citext`.
         if arguments.iter().all(|argument| !matches!(argument.kind, Some(SqlType::Array(_)))) {
-            let is_text =
-                |argument: &Typed| has_type(argument, CITEXT) || argument.kind == Some(SqlType::VARCHAR);
-            for argument in arguments.iter_mut().filter(|argument| is_text(argument)) {
+            for argument in arguments.iter_mut().filter(|argument| has_type(argument, CITEXT)) {
                 *argument = self.convert(argument.clone(), &SqlType::String)?;
             }
         }

@@ -154,6 +154,12 @@ impl<'a> Binder<'a> {
     ) -> Bound<LogicalPlan> {
         let mut keys: Vec<Deferred> = Vec::new();
         for key in sets.iter().flatten() {
+            // A cast that changes no value is no expression of its own.
+            let is_recast =
+                |known: &Deferred| known.call == key.expr && known.column.kind != key.settled_kind();
+            if sets.len() > 1 && keys.iter().any(is_recast) {
+                return error("grouping sets cannot have both a value and its cast; cast it in a subquery");
+            }
             if keys.iter().all(|known| known.call != key.expr) {
                 let column = match &key.expr {
                     Expr::Column(column) if self.types[&column.name] == key.settled_kind() => {

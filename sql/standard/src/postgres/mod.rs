@@ -9,7 +9,7 @@
 //! * Relations: `query`, `select`, `grouping`, `from`, `table_functions` and `joins`. `row_order` follows their order.
 //! * Expressions: `expressions`, `comparisons`, `casts`, `subqueries`, `calls`, `special_calls`, `aggregates`, `sums`
 //!   and `windows`. `typed` converts them between types, and `column_names` names them. `extension_types` has the calls
-//!   on `varchar`, `citext` and `hstore`, and `foreign` calls the functions that Postgres does not have.
+//!   on `citext` and `hstore`, and `foreign` calls the functions that Postgres does not have.
 //! * `function` and `numeric_sum` are the adapters for DataFusion.
 
 mod aggregates;

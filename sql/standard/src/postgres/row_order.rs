@@ -45,6 +45,11 @@ impl RowOrder {
         Self { keys: vec![number.expr().sort(true, false)], usage, ..Self::default() }
     }
 
+    /// Returns the order of the primary keys, in which an enclosing query aggregates the rows.
+    pub(super) fn of_tables(scope: &Scope) -> Self {
+        Self { keys: primary_keys(scope), ..Self::default() }
+    }
+
     /// Returns the keys if the order has this use.
     pub(super) fn keys_for(&self, usage: OrderUse) -> Vec<SortExpr> {
         if self.usage >= usage { self.keys.clone() } else { Vec::new() }
@@ -65,8 +70,7 @@ impl RowOrder {
         if outer.ranges.is_empty() {
             return self.then(inner);
         }
-        let by_keys = Self { keys: primary_keys(outer), ..Self::default() };
-        self.then(by_keys).then(Self { usage: OrderUse::Groups, ..inner })
+        self.then(Self::of_tables(outer)).then(Self { usage: OrderUse::Groups, ..inner })
     }
 
     /// Returns the columns that the keys read.

@@ -184,6 +184,9 @@ impl<'a> Binder<'a> {
             input_order = input_order.nested(&outer, RowOrder::by_number(&ordinal, OrderUse::Result));
             plan = elements;
         }
+        if input_order.keys.is_empty() && projection.order.is_empty() && !is_grouped {
+            input_order = RowOrder::of_tables(&self.level().scope);
+        }
         self.select_list(plan, projection, input_order, select.distinct == Some(Distinct::Distinct))
     }
 

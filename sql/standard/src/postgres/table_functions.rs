@@ -150,7 +150,8 @@ impl<'a> Binder<'a> {
             };
             let key = Typed::text(&super::scope::shown(&super::spelling::spelled(name)));
             let member = self.call(internal::MEMBER, vec![object.clone(), key], read_as)?;
-            columns.push(FunctionColumn { name: name.value.clone(), value: self.cast(member, data_type)? });
+            columns
+                .push(FunctionColumn { name: name.value.clone(), value: self.assigned(member, data_type)? });
         }
         Ok(columns)
     }

@@ -8,7 +8,7 @@ from psycopg.types.numeric import Int8
 
 from system.support.checks import eventually, require
 from system.views.deployment import postgres
-from system.views.dialect.comparison import captured
+from system.views.dialect.comparison import captured, require_same, result_of
 
 CASES = Path(__file__).with_name("rules")
 ORDERED_QUERIES = [
@@ -38,6 +38,8 @@ REJECTED = {
     "SELECT 1 FROM shop JOIN nope USING (id)": 'line 1:25: relation "nope" does not exist',
     "SELECT sum(id) OVER (ORDER BY id ROWS BETWEEN 1 FOLLOWING AND 1 PRECEDING) FROM shop": "line 1:8: a frame that ends before it starts",
     "SELECT sum(id) OVER (ORDER BY id ROWS BETWEEN 1 PRECEDING AND 2 PRECEDING) FROM shop": "line 1:8: a frame that ends before it starts",
+    "SELECT count(*) FROM depot GROUP BY ROLLUP (code::text, code)": "both a value and its cast",
+    """SELECT * FROM json_to_record('{"a": "abcd"}') r(a varchar(3))""": "value too long",
     "SELECT sum(price) FROM device": r"line 1:8: function sum\(money\) does not exist",
     "SELECT to_jsonb(device) FROM device": "line 1:8: a captured composite type cannot be converted to JSON",
     "SELECT replace(email, 'ANN', '') FROM shop": "line 1:8: replace of citext",
@@ -73,6 +75,16 @@ class Rules(unittest.TestCase):
             pipeline.compare_batch(query, is_ordered=True)
         require(not pipeline.verdicts.report(), pipeline.verdicts.report())
         self.assertEqual(self.sql.view_warnings(), "")
+
+    def test_a_view_follows_a_change_between_text_and_varchar(self):
+        query = "SELECT id, label = code AS padded FROM retyped"
+        self.database.execute("CREATE TABLE retyped (id int PRIMARY KEY, label text, code char(3)); INSERT INTO retyped VALUES (1, 'a ', 'a')")
+        create = "CREATE SOURCE TABLE retyped WITH (KAFKA_TOPIC='db.public.retyped', FORMAT='DEBEZIUM_JSON')"
+        eventually(lambda: self.pipeline.own_result(self.sql.connection, create))
+        self.sql.execute(f"CREATE MATERIALIZED VIEW compared AS {query}")
+        self.database.execute("ALTER TABLE retyped ALTER label TYPE varchar(5); INSERT INTO retyped VALUES (2, 'b ', 'b')")
+        expected = result_of(self.database, query)
+        eventually(lambda: require_same(self.pipeline.own_result(self.sql.connection, "SELECT * FROM compared"), expected))
 
     def test_an_integer_parameter_keeps_its_type_and_is_no_position(self):
         cases = {
