@@ -222,6 +222,7 @@ impl TopologyGraph {
             label: None,
             table_join: None,
             is_table_filter: false,
+            forms_batches: false,
         });
         for parent in parents {
             self.nodes[*parent].children.push(position);
@@ -255,6 +256,10 @@ impl TopologyGraph {
 
     pub(crate) fn note_table_filter(&mut self, node: usize) {
         self.nodes[node].is_table_filter = true;
+    }
+
+    pub(crate) fn mark_batching(&mut self, node: usize) {
+        self.nodes[node].forms_batches = true;
     }
 
     /// Returns the name of a node.

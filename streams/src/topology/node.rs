@@ -133,6 +133,8 @@ pub(crate) struct Node {
     /// The type of the join of two tables that it belongs to: `inner`, `left` or `outer`. One node of each join has it.
     pub(crate) table_join: Option<&'static str>,
     pub(crate) is_table_filter: bool,
+    /// Whether it forwards a run as one record, so that the nodes below it have no use for shorter runs.
+    pub(crate) forms_batches: bool,
 }
 
 impl Node {

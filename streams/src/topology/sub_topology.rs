@@ -106,6 +106,9 @@ fn one_by_one(nodes: &[Node], members: &[usize]) -> BTreeSet<usize> {
                 *count = count.saturating_add(*times).min(2);
             }
         }
+        if node.forms_batches {
+            counts.values_mut().for_each(|count| *count = 1);
+        }
         if counts.values().any(|count| *count > 1) {
             flagged.insert(*position);
         }

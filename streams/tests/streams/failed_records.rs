@@ -7,9 +7,9 @@ use tidemill_client::NewTopic;
 use tidemill_streams::serde::{Presence, Serde, SerdeError, i64, nullable, string};
 use tidemill_streams::{
     Application, ApplicationState, Consumed, Grouped, Materialized, ProcessError, Processor,
-    ProcessorContext, Produced, Record, RecordFailureHandler, RecordFailureResponse, StreamsBuilder,
-    StreamsConfig, TaskError, TestDriverOptions, ThreadFailureHandler, ThreadFailureResponse, Topology,
-    TopologyTestDriver,
+    ProcessorContext, Produced, Record, RecordFailureHandler, RecordFailureResponse, StoreBuilder,
+    StreamsBuilder, StreamsConfig, TaskError, TestDriverOptions, ThreadFailureHandler, ThreadFailureResponse,
+    Topology, TopologyTestDriver,
 };
 use tidemill_testkit::{TIMEOUT, wait_for};
 
@@ -171,6 +171,27 @@ fn end_run_forwards_results_and_a_failing_record_is_isolated() {
     };
     assert_eq!(sums(&TopologyTestDriver::new(&topology).unwrap(), [1, 2, 4]), [(7, 2)]);
     assert_eq!(sums(&driver(&topology), [1, -2, 4]), [(1, 0), (4, 2)]);
+}
+
+#[test]
+fn a_batching_processor_gets_whole_runs_above_a_shared_store() {
+    let sums = |forms_batches: bool| {
+        let builder = StreamsBuilder::new();
+        builder.add_state_store(StoreBuilder::key_value("shared", string(), i64()));
+        let numbers = builder.stream("numbers", Consumed::with(string(), i64()));
+        let sums = match forms_batches {
+            true => numbers.process_in_batches(Sum::default, &[]),
+            false => numbers.process(Sum::default, &[]),
+        };
+        let below = sums.process(Sum::default, &["shared"]).process(Sum::default, &["shared"]);
+        below.to("sums", Produced::with(string(), i64()));
+        let driver = TopologyTestDriver::new(&builder.build().unwrap()).unwrap();
+        let records = [1, 2, 4].map(|number| Record::new("a".to_owned(), number, 0));
+        driver.input_topic("numbers", string(), i64()).pipe_queued(records.into()).unwrap();
+        driver.output_topic("sums", string(), i64()).read_values().unwrap()
+    };
+    assert_eq!(sums(false), [1, 2, 4]);
+    assert_eq!(sums(true), [7]);
 }
 
 /// Buffers numbers until a commit, then forwards either the original records or new ones.

@@ -56,8 +56,10 @@ impl ExchangeTopic {
             },
             &[],
         );
-        sent.repartition(repartitioned)
-            .process(move || ExchangeReceiver { topic: self.clone(), batch: batch.clone() }, &stores)
+        sent.repartition(repartitioned).process_in_batches(
+            move || ExchangeReceiver { topic: self.clone(), batch: batch.clone() },
+            &stores,
+        )
     }
 
     fn partition_of(&self, row: &[Value], task: i32, key: &mut Vec<u8>) -> i32 {

@@ -44,7 +44,7 @@ pub(super) fn lower(
     let batcher = ScanProcessor { source: Arc::clone(source), columns, batch, record_count: 0 };
     let record_time = if source.kind == SourceKind::Table { RecordTime::Kafka } else { RecordTime::Event };
     let records = read_source(lowering, source, &needed, record_time, view.spread_warning())?;
-    Ok(records.process(move || batcher.clone(), &[]))
+    Ok(records.process_in_batches(move || batcher.clone(), &[]))
 }
 
 #[derive(Clone)]

@@ -62,6 +62,21 @@ impl<K: Data, V: Data> KStream<K, V> {
         self.with_new_keys(node, None)
     }
 
+    /// Like [`process`](Self::process), for a processor that forwards one record for a whole run. It gets whole runs even if
+    /// several nodes below it use one store.
+    #[doc(hidden)]
+    pub fn process_in_batches<K2, V2, P, S>(&self, supplier: S, stores: &[&str]) -> KStream<K2, V2>
+    where
+        K2: Data,
+        V2: Data,
+        P: Processor<K, V, K2, V2>,
+        S: Fn() -> P + Send + Sync + 'static,
+    {
+        let batches = self.process(supplier, stores);
+        self.graph.borrow_mut().mark_batching(batches.node);
+        batches
+    }
+
     /// Like [`process`](Self::process), for a processor that preserves keys, so that no repartition is needed
     /// downstream.
     ///
