@@ -1,4 +1,4 @@
-//! The entry points of the `sql`, `sql-planning` and `json-rows` targets of `make fuzz`. They are not part of the public API.
+//! The entry points of the `sql`, `sql-planning`, `json-rows` and `postgres-messages` targets of `make fuzz`. They are not part of the public API.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, LazyLock};
@@ -16,11 +16,12 @@ use tidemill_sql_core::value::Value;
 use tidemill_sql_ksql::ast::{Query, Statement};
 use tidemill_sql_ksql::parser::{parse, substitute};
 use tidemill_sql_standard::{
-    PlanningBudget, QueryResources, QuerySettings, StandardQuery, plan_query, session_context,
+    BatchScope, PlanningBudget, QueryResources, QuerySettings, StandardQuery, plan_query, session_context,
     source_columns, source_schema,
 };
 use tidemill_streams::THREAD_STACK_BYTES;
 
+pub use crate::postgres::fuzzing::check_postgres_message;
 use crate::session::Session;
 
 /// Has a column of every type. The JSON name `s` matches two of them.
@@ -106,7 +107,7 @@ fn optimize_without_data(query: StandardQuery, session: &Session) -> datafusion:
         context.register_table(TableReference::bare(&*source.name), Arc::new(table))?;
     }
     let budget = PlanningBudget::start(None);
-    let plan = plan_query(&context, query, catalog, &resources, Some(0))
+    let plan = plan_query(&context, query, catalog, &resources, Some(BatchScope::default()))
         .now_or_never()
         .expect("planning does no I/O")?;
     budget.optimize(plan.into_plan()?, &context.state())

@@ -265,6 +265,7 @@ impl Session {
         }
         match &parsed.statement {
             Statement::CreatePlainView(create) => self.create_plain_view(create, &parsed.text)?,
+            Statement::RenamePlainView { name, new_name } => self.rename_plain_view(name, new_name)?,
             Statement::CreateSource(create) => self.create(create, &parsed.text)?,
             Statement::CreateSourceAs(create) => self.create_as(create, &parsed.text)?,
             Statement::CreateView(create) => self.create_view(create, &parsed.text)?,

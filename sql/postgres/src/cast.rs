@@ -4,7 +4,9 @@ use bigdecimal::{RoundingMode, ToPrimitive};
 use tidemill_sql_core::exact::jsonb::{self, Json};
 use tidemill_sql_core::exact::opaque::{HSTORE, name_of};
 use tidemill_sql_core::exact::timestamp::{self, DAY, micros_of};
-use tidemill_sql_core::exact::{Interval, Numeric, TimeZone, ValueError, parse_text, to_text, type_name};
+use tidemill_sql_core::exact::{
+    Interval, Numeric, TimeZone, ValueError, parse_assigned, parse_text, to_text, type_name,
+};
 use tidemill_sql_core::schema::{ExactType, SqlType};
 use tidemill_sql_core::value::{Rounding, Value};
 
@@ -68,6 +70,21 @@ pub(crate) fn cast(value: &Value, from: &SqlType, to: &SqlType, zone: &TimeZone)
         (_, SqlType::Boolean) => Ok(Value::Boolean(value.as_bigint() != Some(0))),
         _ if category(to) == Category::Number => number(value, from, to),
         _ => time(value, from, to, zone),
+    }
+}
+
+/// Applies the length or the precision of a column to a value of its [`widened`] type. Only spaces are cut off.
+pub fn assigned(value: &Value, column: &SqlType) -> Result<Value, ValueError> {
+    match (value, column) {
+        (Value::Array(elements), SqlType::Array(element)) => {
+            elements.iter().map(|value| assigned(value, element)).collect::<Outcome<_>>().map(Value::array)
+        }
+        (Value::String(text), SqlType::Exact(ExactType::Char(_) | ExactType::Varchar(_))) => {
+            parse_assigned(text, column, &TimeZone::UTC)
+        }
+        (Value::Bigint(micros), SqlType::Timestamp) => Ok(Value::Timestamp(timestamp::millis(*micros))),
+        (Value::Bigint(micros), SqlType::Time) => Ok(Value::Time((micros / 1_000) as i32)),
+        _ => cast(value, &widened(column), column, &TimeZone::UTC),
     }
 }
 

@@ -103,6 +103,18 @@ pub fn cast_context(from: &SqlType, to: &SqlType) -> Option<CastContext> {
     }
 }
 
+/// Returns whether `INSERT` and `UPDATE` convert a value for a column without a written cast.
+pub fn is_assignable(from: &SqlType, to: &SqlType) -> bool {
+    let is_json = |kind: &SqlType| matches!(*kind, SqlType::JSON | SqlType::JSONB);
+    match (from, to, cast_context(from, to)) {
+        (_, _, None) => false,
+        (_, _, Some(CastContext::Implicit)) => true,
+        (SqlType::Array(from), SqlType::Array(to), _) => is_assignable(from, to),
+        _ if category(to) == Category::String || (is_json(from) && is_json(to)) => true,
+        _ => category(from) == category(to) && category(to) != Category::Other,
+    }
+}
+
 /// The digits of an integer or decimal type.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Digits {

@@ -26,7 +26,8 @@ mod sort_key;
 mod time_format;
 
 pub use call::{CompiledCall, ResolvedCall};
-pub use coercion::{CastContext, cast_context, common_type, comparison_type, widened};
+pub use cast::assigned;
+pub use coercion::{CastContext, cast_context, common_type, comparison_type, is_assignable, widened};
 pub use functions::{FAMILIES, internal};
 pub use numeric_sum::NumericSum;
 pub use resolution::{Resolution, ResolutionError, is_defined, names, resolve};

@@ -1,171 +1,333 @@
-//! The simple and extended query protocols.
+//! The simple and extended query protocols (section 55.2 of the Postgres manual).
 //!
 //! ```text
 //! simple     Query                                        -> results, ReadyForQuery
 //! extended   Parse, Bind, Describe, Execute, .., Sync     -> results, ReadyForQuery
 //! ```
 //!
-//! An error closes all portals. It ends a simple query; in the extended protocol, all messages up to the
-//! next Sync are skipped. Outside a transaction, portals are also closed at each ReadyForQuery. A prepared
-//! statement lasts until it is closed, deallocated or replaced.
+//! An error ends a simple query; in the extended protocol, all messages up to the next Sync are skipped. A portal lasts
+//! until its transaction ends, and a prepared statement until it is closed. The unnamed ones are replaced by the next.
 
 use std::collections::HashMap;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
 
+use pgwire::messages::PgWireBackendMessage as Backend;
 use pgwire::messages::data::{NoData, ParameterDescription};
-use pgwire::messages::extendedquery::{
-    Bind, BindComplete, CloseComplete, Describe, Execute, Parse, ParseComplete,
-};
-use pgwire::messages::response::{EmptyQueryResponse, ReadyForQuery, TransactionStatus};
-use pgwire::messages::{PgWireBackendMessage as Backend, PgWireFrontendMessage as Frontend};
-use tidemill_sql_ksql::parser::split_statements;
-use tokio::time::timeout;
+use pgwire::messages::extendedquery::{BindComplete, CloseComplete, ParseComplete, PortalSuspended};
+use pgwire::messages::response::{EmptyQueryResponse, ReadyForQuery};
+use pgwire::messages::startup::ParameterStatus;
+use tidemill_sql_ksql::parser::{split_statements, without_nested_comments};
+use tidemill_sql_standard::Parameter;
+use tokio::time::{Instant, timeout};
 
-use super::error::{Error, LIMIT_EXCEEDED, PROTOCOL_VIOLATION, Result, SYNTAX, UNKNOWN_NAME, UNSUPPORTED};
-use super::parameters::{Notation, Parameter};
-use super::portal::{Formats, Portal};
+use super::control::Control;
+use super::cursors::{OpenPortal, Portals};
+use super::encoding::{ResultColumn, row_description};
+use super::error::{Error, Result};
+use super::frontend::{Bind, Formats, Frame, Message, Target};
+use super::portal::{Output, Portal, complete};
+use super::prepared::{PreparedStatement, RecentStatements};
 use super::session::Session;
-use super::statement::{self, Statement};
+use super::settings::{IDLE_IN_TRANSACTION_TIMEOUT, MIN_MESSAGES, REPORTED, STATEMENT_TIMEOUT};
+use super::sqlstate::{
+    DUPLICATE_STATEMENT, IDLE_IN_TRANSACTION, LIMIT_EXCEEDED, SYNTAX, UNKNOWN_STATEMENT, UNSUPPORTED,
+    WARNING, WRONG_STATE,
+};
+use super::statement::Statement;
 use super::wire::Wire;
-use super::{encoding, parameters};
 use crate::server::MAX_BODY_BYTES;
 
 const MAX_PREPARED_STATEMENTS: usize = 1_000;
-const MAX_PORTALS: usize = 16;
-
-struct PreparedStatement {
-    text: String,
-    /// The type of each parameter; 0 if the client gave none.
-    types: Vec<u32>,
-}
-
-/// A statement with its parameters. It starts when it is first described or executed.
-struct BoundStatement {
-    statement: Statement,
-    formats: Formats,
-    portal: Option<Portal>,
-}
 
 /// An authenticated connection.
 pub(super) struct Connection {
-    wire: Wire,
-    session: Session,
-    prepared: HashMap<Option<String>, PreparedStatement>,
-    bound: HashMap<Option<String>, BoundStatement>,
+    pub(super) wire: Wire,
+    pub(super) session: Session,
+    prepared: HashMap<String, Arc<PreparedStatement>>,
+    recent: RecentStatements,
+    pub(super) portals: Portals,
+    /// The last value that the client was sent for each of `REPORTED`.
+    reported: HashMap<&'static str, String>,
 }
 
-fn unknown(kind: &str, name: Option<&str>) -> Error {
-    Error::new(UNKNOWN_NAME, format!("{kind} \"{}\" does not exist", name.unwrap_or_default()))
+fn unknown_statement(name: &str) -> Error {
+    Error::new(UNKNOWN_STATEMENT, format!("prepared statement \"{name}\" does not exist"))
 }
 
 impl Connection {
     pub(super) fn new(wire: Wire, session: Session) -> Self {
-        Self { wire, session, prepared: HashMap::new(), bound: HashMap::new() }
+        Self {
+            wire,
+            session,
+            prepared: HashMap::new(),
+            recent: RecentStatements::default(),
+            portals: Portals::default(),
+            reported: HashMap::new(),
+        }
     }
 
     pub(super) async fn run(mut self) -> io::Result<()> {
         self.ready().await?;
-        let mut has_failed = false;
+        let mut skips_to_sync = false;
         loop {
-            let message = match timeout(self.session.max_idle(), self.wire.receive()).await? {
-                Ok(Frontend::Terminate(_)) => return Ok(()),
-                Ok(message) => message,
+            let frame = match self.next_frame().await {
+                Ok(frame) if frame.tag == b'X' => return Ok(()),
+                Ok(frame) if skips_to_sync && frame.tag != b'S' => continue,
+                Ok(frame) => frame,
                 Err(error) => return self.wire.close_with(error).await,
             };
-            let ends_cycle = matches!(message, Frontend::Sync(_))
-                || (matches!(message, Frontend::Query(_)) && !has_failed);
-            let handled = if has_failed { Ok(()) } else { self.handle(message).await };
-            if let Err(error) = handled {
-                has_failed = true;
-                self.bound.clear();
-                self.wire.send(&error.response("ERROR")?)?;
-                self.wire.flush().await?;
+            let is_extended = frame.is_extended();
+            let ends_cycle = b"QSF".contains(&frame.tag);
+            skips_to_sync = false;
+            match self.handle(frame).await {
+                Ok(()) => {}
+                Err(error @ Error::Reported { .. }) => {
+                    skips_to_sync = is_extended;
+                    self.report(error).await?;
+                }
+                Err(error) => return self.wire.close_with(error).await,
             }
             if ends_cycle {
-                has_failed = false;
                 self.ready().await?;
             }
         }
     }
 
-    async fn ready(&mut self) -> io::Result<()> {
-        let status = if self.session.is_in_transaction() {
-            TransactionStatus::Transaction
-        } else {
-            self.bound.clear();
-            TransactionStatus::Idle
+    async fn next_frame(&mut self) -> Result<Frame> {
+        let in_transaction = self.session.settings.lock().timeout(IDLE_IN_TRANSACTION_TIMEOUT);
+        let in_transaction = in_transaction.filter(|_| self.session.transaction.is_block());
+        match timeout(
+            in_transaction.unwrap_or(self.session.max_idle()).min(self.session.max_idle()),
+            self.wire.frame(),
+        )
+        .await
+        {
+            Ok(frame) => frame,
+            Err(_) if in_transaction.is_some() => Err(Error::fatal(
+                IDLE_IN_TRANSACTION,
+                "terminating connection due to idle-in-transaction timeout",
+            )),
+            Err(elapsed) => Err(io::Error::from(elapsed).into()),
+        }
+    }
+
+    async fn report(&mut self, error: Error) -> io::Result<()> {
+        let not_rolled_back = self.session.transaction.fail(&mut self.session.settings.lock());
+        // It is part of the error too, because most programs do not show notices.
+        let error = match (error, not_rolled_back) {
+            (Error::Reported { code, message, position }, Some(note)) => {
+                self.wire.warn(WARNING, &note)?;
+                Error::Reported { code, message: format!("{message}\nNote: {note}"), position }
+            }
+            (error, _) => error,
         };
-        self.wire.send(&Backend::ReadyForQuery(ReadyForQuery::new(status)))?;
+        self.wire.send(&error.response(false)?)?;
         self.wire.flush().await
     }
 
-    async fn handle(&mut self, message: Frontend) -> Result {
-        match message {
-            Frontend::Query(query) => self.query(&query.query).await,
-            Frontend::Parse(parse) => self.parse(parse),
-            Frontend::Bind(bind) => self.bind(bind),
-            Frontend::Describe(describe) if describe.target_type == b'S' => {
-                self.describe_statement(&describe).await
+    async fn ready(&mut self) -> io::Result<()> {
+        if !self.session.transaction.is_block() {
+            self.session.transaction.commit(&mut self.session.settings.lock());
+            self.portals.end_transaction();
+        }
+        for name in REPORTED {
+            let value = self.session.setting(name);
+            if self.reported.get(name) != Some(&value) {
+                self.wire
+                    .send(&Backend::ParameterStatus(ParameterStatus::new(name.to_owned(), value.clone())))?;
+                self.reported.insert(name, value);
             }
-            Frontend::Describe(describe) => self.describe_portal(&describe).await,
-            Frontend::Execute(execute) => self.execute(&execute).await,
-            Frontend::Close(close) => {
-                if close.target_type == b'S' {
-                    self.prepared.remove(&close.name);
-                } else {
-                    self.bound.remove(&close.name);
+        }
+        self.wire.send(&Backend::ReadyForQuery(ReadyForQuery::new(self.session.transaction.status())))?;
+        self.wire.flush().await
+    }
+
+    async fn handle(&mut self, frame: Frame) -> Result {
+        match frame.decode()? {
+            Message::Query(text) => self.simple_query(&without_nested_comments(&text)).await,
+            Message::Parse { name, text, types } => {
+                self.parse(name, &without_nested_comments(&text), types).await
+            }
+            Message::Bind(bind) => self.bind(bind),
+            Message::Describe(target) => self.describe(&target),
+            Message::Execute { portal, limit } => {
+                self.execute_portal(&portal, limit.unwrap_or(usize::MAX)).await
+            }
+            Message::Close(target) => {
+                match target {
+                    Target::Statement(name) => drop(self.prepared.remove(&name)),
+                    Target::Portal(name) => drop(self.portals.take(&name)),
                 }
                 Ok(self.wire.send(&Backend::CloseComplete(CloseComplete::new()))?)
             }
-            Frontend::Flush(_) => Ok(self.wire.flush().await?),
-            Frontend::Sync(_) => Ok(()),
-            _ => Err(Error::new(UNSUPPORTED, "this message is not supported")),
+            Message::Flush => Ok(self.wire.flush().await?),
+            // The messages of a `COPY` can still arrive after it has failed.
+            Message::Sync
+            | Message::Terminate
+            | Message::CopyData(_)
+            | Message::CopyDone
+            | Message::CopyFail(_) => Ok(()),
         }
     }
 
-    async fn start(&mut self, statement: &Statement) -> Result<Portal> {
-        match statement {
-            Statement::Deallocate(None) => self.prepared.retain(|name, _| name.is_none()),
-            Statement::Deallocate(name) => drop(self.prepared.remove(name)),
-            _ => {}
-        }
-        self.wire.forget_cancel();
-        let client_token = Arc::new(());
-        let mut starting = pin!(self.session.start(statement, Arc::downgrade(&client_token)));
-        let interruption = tokio::select! {
-            started = &mut starting => return started,
-            error = self.wire.interrupted() => error,
-        };
-        drop(client_token);
-        // Once it is planned, a command takes effect even without a waiting client. Only its own result can tell.
-        if matches!(statement, Statement::Command { .. }) { starting.await } else { Err(interruption) }
+    /// Starts the timeout of a statement.
+    fn begin_statement(&mut self) {
+        let settings = self.session.settings.lock();
+        self.wire.begin_statement(settings.timeout(STATEMENT_TIMEOUT).map(|limit| Instant::now() + limit));
+        self.wire.hides_warnings = settings.value(MIN_MESSAGES) == "error";
     }
 
-    async fn query(&mut self, text: &str) -> Result {
-        let statements = split_statements(text);
+    async fn simple_query(&mut self, script: &str) -> Result {
+        self.prepared.remove("");
+        drop(self.portals.take(""));
+        let statements = split_statements(script);
         if statements.is_empty() {
             self.wire.send(&Backend::EmptyQueryResponse(EmptyQueryResponse::new()))?;
         }
+        for text in statements.iter().filter(|_| statements.len() > 1) {
+            self.session.check_syntax(text).await.map_err(|error| error.placed_in(script, text))?;
+        }
         for text in statements {
-            let statement = Statement::read(text, &[], self.session.dialect())?;
-            let mut portal = self.start(&statement).await?;
-            if statement.returns_rows() {
-                self.wire.send(&portal.description(&Formats::default()))?;
-            }
-            portal.send(&mut self.wire, &Formats::default(), usize::MAX).await?;
+            self.simple_statement(text).await.map_err(|error| error.placed_in(script, text))?;
         }
         Ok(())
     }
 
-    fn parse(&mut self, Parse { name, query, type_oids: mut types, .. }: Parse) -> Result {
-        let text = match split_statements(&query)[..] {
-            [] => String::new(),
-            [text] => text.to_owned(),
+    async fn simple_statement(&mut self, text: &str) -> Result {
+        let statement = self.session.read(text)?;
+        self.begin_statement();
+        if let Statement::Fetch { name, skips_rows: false, .. } = &statement {
+            let cursor = self.portals.get(name)?;
+            let formats = cursor.formats.clone();
+            self.wire.send(&row_description(cursor.columns(), &formats))?;
+            return self.fetch(&statement, &formats).await;
+        }
+        let Some(mut portal) = self.start(&statement, &[]).await? else { return Ok(()) };
+        let formats = Formats::default();
+        if !portal.columns.is_empty() {
+            self.wire.send(&row_description(&portal.columns, &formats))?;
+        }
+        self.send_result(&mut portal, &formats, usize::MAX).await.map(drop)
+    }
+
+    /// Starts a statement. Returns `None` if it has already sent its whole result.
+    pub(super) async fn start(
+        &mut self,
+        statement: &Statement,
+        parameters: &[Parameter],
+    ) -> Result<Option<Portal>> {
+        Ok(Some(match statement {
+            Statement::Empty => {
+                self.wire.send(&Backend::EmptyQueryResponse(EmptyQueryResponse::new()))?;
+                return Ok(None);
+            }
+            Statement::Control(control) => self.control(control)?,
+            Statement::Deallocate(Some(name)) => {
+                self.prepared.remove(name).ok_or_else(|| unknown_statement(name))?;
+                Portal::done("DEALLOCATE")
+            }
+            Statement::Deallocate(None) => {
+                self.prepared.retain(|name, _| name.is_empty());
+                Portal::done("DEALLOCATE ALL")
+            }
+            Statement::Declare { .. } => self.declare(statement, parameters).await?,
+            Statement::Fetch { .. } => {
+                return self.fetch(statement, &Formats::default()).await.map(|()| None);
+            }
+            Statement::Close(name) => self.portals.close(name.as_deref())?,
+            Statement::CopyIn { table, options } => self.copy_in(table, options).await?,
+            Statement::CopyOut { options, .. } => {
+                let mut portal = self.interruptible(statement, parameters).await?;
+                return portal.copy(&mut self.wire, options).await.map(|()| None);
+            }
+            Statement::Query(_) | Statement::Listing(_) | Statement::Command { .. } => {
+                self.interruptible(statement, parameters).await?
+            }
+        }))
+    }
+
+    fn control(&mut self, control: &Control) -> Result<Portal> {
+        let outcome = self.session.control(control);
+        match control {
+            Control::Commit | Control::Rollback => self.portals.end_transaction(),
+            Control::DiscardAll if outcome.is_ok() => {
+                self.prepared.clear();
+                self.portals = Portals::default();
+            }
+            _ => {}
+        }
+        outcome
+    }
+
+    /// Runs the text of a statement on the SQL server, until the client cancels it or its time is over.
+    pub(super) async fn interruptible(
+        &mut self,
+        statement: &Statement,
+        parameters: &[Parameter],
+    ) -> Result<Portal> {
+        let client_token = Arc::new(());
+        let token = Some(Arc::downgrade(&client_token));
+        let session = &mut self.session;
+        let mut running = pin!(async move {
+            match statement {
+                Statement::Command { sql, tag } => {
+                    session.check_writable(
+                        tag.trim_end_matches(|symbol: char| !symbol.is_alphabetic()),
+                        sql.has_schema,
+                    )?;
+                    session.command(sql, tag, parameters, token).await
+                }
+                Statement::Listing(sql) => session.listing(sql, parameters, token).await,
+                _ => {
+                    session
+                        .query(statement.sql().expect("the statement has a query"), parameters, token)
+                        .await
+                }
+            }
+        });
+        let interruption = tokio::select! {
+            biased;
+            error = self.wire.interrupted() => error,
+            started = &mut running => return started,
+        };
+        drop(client_token);
+        // A command can take effect even without a waiting client. Only its own result can tell.
+        match statement {
+            Statement::Command { .. } => {
+                running.await.map_err(|error| if error.is_canceled() { interruption } else { error })
+            }
+            _ => Err(interruption),
+        }
+    }
+
+    /// Sends up to `limit` rows and the message that follows them. Returns whether the result is complete.
+    async fn send_result(&mut self, portal: &mut Portal, formats: &Formats, limit: usize) -> Result<bool> {
+        let sent = portal.send(&mut self.wire, &Output::Rows(formats), limit).await?;
+        if sent.is_complete {
+            complete(&mut self.wire, portal.tag.clone().unwrap_or_else(|| format!("SELECT {}", sent.count)))?;
+        } else {
+            self.wire.send(&Backend::PortalSuspended(PortalSuspended::new()))?;
+        }
+        Ok(sent.is_complete)
+    }
+
+    async fn parse(&mut self, name: String, script: &str, types: Vec<u32>) -> Result {
+        self.prepared.remove("");
+        let text = match split_statements(script)[..] {
+            [] => "",
+            [text] => text,
             _ => return Err(Error::new(SYNTAX, "cannot insert multiple commands into a prepared statement")),
         };
-        self.prepared.remove(&name);
+        let prepared = self.recent.prepare(&mut self.session, text, types).await;
+        let prepared = prepared.map_err(|error| error.placed_in(script, text))?;
+        if self.prepared.contains_key(&name) {
+            return Err(Error::new(
+                DUPLICATE_STATEMENT,
+                format!("prepared statement \"{name}\" already exists"),
+            ));
+        }
         let bytes: usize = self.prepared.values().map(|prepared| prepared.text.len()).sum();
         if self.prepared.len() >= MAX_PREPARED_STATEMENTS || bytes + text.len() > MAX_BODY_BYTES {
             let limits = format!("{MAX_PREPARED_STATEMENTS} prepared statements with {MAX_BODY_BYTES} bytes");
@@ -174,101 +336,94 @@ impl Connection {
                 format!("a connection may have {limits}; deallocate some"),
             ));
         }
-        types.resize(types.len().max(statement::parameter_count(&text)), 0);
-        self.prepared.insert(name, PreparedStatement { text, types });
+        self.prepared.insert(name, prepared);
         Ok(self.wire.send(&Backend::ParseComplete(ParseComplete::new()))?)
     }
 
-    fn prepared(&self, name: Option<&String>) -> Result<&PreparedStatement> {
-        self.prepared
-            .get(&name.cloned())
-            .ok_or_else(|| unknown("prepared statement", name.map(String::as_str)))
-    }
-
     fn bind(&mut self, bind: Bind) -> Result {
-        let PreparedStatement { text, types } = self.prepared(bind.statement_name.as_ref())?;
-        if bind.parameters.len() != types.len() {
-            let message = format!(
-                "the statement has {} parameters, but {} were given",
-                types.len(),
-                bind.parameters.len()
-            );
-            return Err(Error::new(PROTOCOL_VIOLATION, message));
-        }
-        let formats = Formats(bind.parameter_format_codes);
-        let notation = Notation::of(text, self.session.dialect());
-        let values = bind.parameters.iter().zip(types).enumerate();
-        let literals = values.map(|(index, (value, oid))| {
-            let literal = Parameter::new(value.as_deref(), *oid, formats.is_binary(index), notation);
-            literal.ok_or_else(|| parameters::invalid(index, *oid))
-        });
-        let statement =
-            Statement::read(text, &literals.collect::<Result<Vec<_>>>()?, self.session.dialect())?;
-        self.bound.remove(&bind.portal_name);
-        if self.bound.len() >= MAX_PORTALS {
-            return Err(Error::new(
-                LIMIT_EXCEEDED,
-                format!("a connection may have {MAX_PORTALS} open portals; close some"),
-            ));
-        }
-        self.bound.insert(
-            bind.portal_name,
-            BoundStatement { statement, formats: Formats(bind.result_column_format_codes), portal: None },
-        );
+        let prepared =
+            Arc::clone(self.prepared.get(&bind.statement).ok_or_else(|| unknown_statement(&bind.statement))?);
+        self.session.admit(&prepared.statement)?;
+        let parameters = prepared.parameters(&bind, &self.session.zone())?;
+        self.portals.add(bind.portal, OpenPortal::bound(prepared, parameters, bind.result_formats))?;
         Ok(self.wire.send(&Backend::BindComplete(BindComplete::new()))?)
     }
 
-    /// The columns of a query are found by starting it with placeholder values.
-    async fn describe_statement(&mut self, describe: &Describe) -> Result {
-        let PreparedStatement { text, types } = self.prepared(describe.name.as_ref())?;
-        let notation = Notation::of(text, self.session.dialect());
-        let literals: Vec<Parameter> =
-            types.iter().map(|oid| parameters::placeholder(*oid, notation)).collect();
-        let statement = Statement::read(text, &literals, self.session.dialect())?;
-        let types = types.iter().map(|oid| if *oid == 0 { encoding::TEXT } else { *oid }).collect();
-        let description = match statement.returns_rows() {
-            true => self.start(&statement).await?.description(&Formats::default()),
-            false => Backend::NoData(NoData::new()),
+    fn describe(&mut self, target: &Target) -> Result {
+        let text_formats = Formats::default();
+        let (statement, columns, formats) = match target {
+            Target::Statement(name) => {
+                let prepared = self.prepared.get(name).ok_or_else(|| unknown_statement(name))?;
+                self.wire.send(&Backend::ParameterDescription(ParameterDescription::new(
+                    prepared.parameter_oids(),
+                )))?;
+                (Some(&prepared.statement), &prepared.columns[..], &text_formats)
+            }
+            Target::Portal(name) => {
+                let portal = self.portals.get(name)?;
+                (
+                    portal.prepared.as_ref().map(|prepared| &prepared.statement),
+                    portal.columns(),
+                    &portal.formats,
+                )
+            }
         };
-        self.wire.send(&Backend::ParameterDescription(ParameterDescription::new(types)))?;
+        let columns = match statement {
+            Some(Statement::Fetch { name, skips_rows: false, .. }) => {
+                self.portals.get(name).map(OpenPortal::columns).unwrap_or_default()
+            }
+            _ => columns,
+        };
+        let description = if columns.is_empty() {
+            Backend::NoData(NoData::new())
+        } else {
+            row_description(columns, formats)
+        };
         Ok(self.wire.send(&description)?)
     }
 
-    fn take_bound(&mut self, name: Option<&String>) -> Result<BoundStatement> {
-        self.bound.remove(&name.cloned()).ok_or_else(|| unknown("portal", name.map(String::as_str)))
-    }
-
-    async fn started<'a>(
-        &mut self,
-        statement: &Statement,
-        portal: &'a mut Option<Portal>,
-    ) -> Result<&'a mut Portal> {
-        Ok(match portal {
-            Some(portal) => portal,
-            None => portal.insert(self.start(statement).await?),
-        })
-    }
-
-    async fn describe_portal(&mut self, describe: &Describe) -> Result {
-        let mut bound = self.take_bound(describe.name.as_ref())?;
-        let description = match bound.statement.returns_rows() {
-            true => self.started(&bound.statement, &mut bound.portal).await?.description(&bound.formats),
-            false => Backend::NoData(NoData::new()),
+    /// A portal that fails is closed.
+    async fn execute_portal(&mut self, name: &str, limit: usize) -> Result {
+        let mut open = self.portals.take(name)?;
+        self.begin_statement();
+        let result = match (&mut open.result, open.prepared.clone()) {
+            (Some(_), Some(prepared)) if prepared.columns.is_empty() => {
+                return Err(Error::new(WRONG_STATE, format!("portal \"{name}\" cannot be run")));
+            }
+            (Some(result), _) => self.session.transaction.check_not_failed().map(|()| result)?,
+            (result, Some(prepared)) => {
+                match self.start_prepared(&prepared, &open.parameters, &open.formats).await? {
+                    Some(started) => result.insert(started),
+                    None => return Ok(()),
+                }
+            }
+            (None, None) => return Ok(()),
         };
-        self.bound.insert(describe.name.clone(), bound);
-        Ok(self.wire.send(&description)?)
-    }
-
-    async fn execute(&mut self, execute: &Execute) -> Result {
-        let mut bound = self.take_bound(execute.name.as_ref())?;
-        if bound.statement == Statement::Empty {
-            return Ok(self.wire.send(&Backend::EmptyQueryResponse(EmptyQueryResponse::new()))?);
-        }
-        let most = usize::try_from(execute.max_rows).ok().filter(|most| *most > 0).unwrap_or(usize::MAX);
-        let portal = self.started(&bound.statement, &mut bound.portal).await?;
-        if !portal.send(&mut self.wire, &bound.formats, most).await? {
-            self.bound.insert(execute.name.clone(), bound);
-        }
+        self.send_result(result, &open.formats, limit).await?;
+        self.portals.put_back(name, open);
         Ok(())
+    }
+
+    async fn start_prepared(
+        &mut self,
+        prepared: &PreparedStatement,
+        parameters: &[Parameter],
+        formats: &Formats,
+    ) -> Result<Option<Portal>> {
+        let statement = &prepared.statement;
+        self.session.admit(statement)?;
+        if matches!(statement, Statement::Fetch { .. }) {
+            return self.fetch(statement, formats).await.map(|()| None);
+        }
+        let portal = self
+            .start(statement, parameters)
+            .await
+            .map_err(|error| error.placed_in(&prepared.text, &prepared.text))?;
+        // The client would decode the rows by the types that it was told.
+        let oids = |columns: &[ResultColumn]| columns.iter().map(ResultColumn::oid).collect::<Vec<_>>();
+        if portal.as_ref().is_some_and(|portal| oids(&portal.columns) != oids(&prepared.columns)) {
+            return Err(Error::new(UNSUPPORTED, "cached plan must not change result type"));
+        }
+        Ok(portal)
     }
 }

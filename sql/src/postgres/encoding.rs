@@ -1,125 +1,24 @@
-//! The Postgres types of columns, and the text and binary forms of values.
+//! The columns of a result, and the text and binary forms of their values.
 //!
-//! In the `ksqldb` dialect, arrays, maps and structs are `json`. In the `postgres` dialect, only maps are.
+//! In the `ksqldb` dialect, arrays, maps and structs are `json`. In the `postgres` dialect, only maps and structs are.
 
-use bytes::{BufMut, BytesMut};
-use pgwire::messages::data::FieldDescription;
+use pgwire::messages::PgWireBackendMessage as Backend;
+use pgwire::messages::data::{FieldDescription, RowDescription};
 use tidemill_sql_core::Dialect;
-use tidemill_sql_core::exact::{self, Interval, TimeZone, timestamp, to_text};
+use tidemill_sql_core::exact::binary::to_binary;
+use tidemill_sql_core::exact::{self, TimeZone, ValueError, in_ksqldb, to_text, type_oids};
 use tidemill_sql_core::formats::debezium::field_name;
 use tidemill_sql_core::formats::response_json;
-use tidemill_sql_core::schema::{ExactType, SqlType};
-use tidemill_sql_core::value::{Value, time_text};
+use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_core::value::Value;
 use tidemill_sql_ksql::analyzer::SelectedColumn;
 
-pub(super) const BOOL: u32 = 16;
-pub(super) const BYTEA: u32 = 17;
-pub(super) const INT8: u32 = 20;
-pub(super) const INT2: u32 = 21;
-pub(super) const INT4: u32 = 23;
-pub(super) const TEXT: u32 = 25;
-pub(super) const JSON: u32 = 114;
-pub(super) const FLOAT4: u32 = 700;
-pub(super) const FLOAT8: u32 = 701;
-pub(super) const DATE: u32 = 1082;
-pub(super) const TIME: u32 = 1083;
-pub(super) const TIMESTAMP: u32 = 1114;
-pub(super) const TIMESTAMPTZ: u32 = 1184;
-pub(super) const INTERVAL: u32 = 1186;
-pub(super) const NUMERIC: u32 = 1700;
-pub(super) const UUID: u32 = 2950;
-pub(super) const JSONB: u32 = 3802;
-const BPCHAR: u32 = 1042;
-const VARCHAR: u32 = 1043;
-const RECORD: u32 = 2249;
+use super::frontend::Formats;
+use super::statement::Sql;
 
-/// The type of the arrays of each type.
-pub(super) const ARRAYS: [(u32, u32); 20] = [
-    (BOOL, 1000),
-    (BYTEA, 1001),
-    (INT2, 1005),
-    (INT4, 1007),
-    (TEXT, 1009),
-    (BPCHAR, 1014),
-    (VARCHAR, 1015),
-    (INT8, 1016),
-    (FLOAT4, 1021),
-    (FLOAT8, 1022),
-    (JSON, 199),
-    (DATE, 1182),
-    (TIME, 1183),
-    (TIMESTAMP, 1115),
-    (TIMESTAMPTZ, 1185),
-    (INTERVAL, 1187),
-    (NUMERIC, 1231),
-    (RECORD, 2287),
-    (UUID, 2951),
-    (JSONB, 3807),
-];
-
-/// Postgres counts from the year 2000.
-pub(super) const EPOCH_DAYS: i32 = 10_957;
-pub(super) const EPOCH_MS: i64 = EPOCH_DAYS as i64 * 86_400_000;
-pub(super) const NUMERIC_NEGATIVE: u16 = 0x4000;
-
-/// Returns a name as Postgres would have folded it: in lower case, unless it was quoted with a lower-case letter.
-pub(super) fn shown_name(name: &str) -> String {
-    if name.chars().any(char::is_lowercase) { name.to_owned() } else { name.to_ascii_lowercase() }
-}
-
-/// Returns the OID, the size or -1, and the name of a type.
-fn postgres_type(kind: &SqlType) -> (u32, i16, &'static str) {
-    match kind {
-        SqlType::Boolean => (BOOL, 1, "boolean"),
-        SqlType::Integer => (INT4, 4, "integer"),
-        SqlType::Bigint => (INT8, 8, "bigint"),
-        SqlType::Double => (FLOAT8, 8, "double precision"),
-        SqlType::Decimal { .. } => (NUMERIC, -1, "numeric"),
-        SqlType::String => (TEXT, -1, "text"),
-        SqlType::Bytes => (BYTEA, -1, "bytea"),
-        SqlType::Time => (TIME, 8, "time without time zone"),
-        SqlType::Date => (DATE, 4, "date"),
-        SqlType::Timestamp => (TIMESTAMP, 8, "timestamp without time zone"),
-        SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_) => (JSON, -1, "json"),
-        SqlType::Exact(exact) => match exact {
-            ExactType::Smallint => (INT2, 2, "smallint"),
-            ExactType::Real => (FLOAT4, 4, "real"),
-            ExactType::Numeric => (NUMERIC, -1, "numeric"),
-            ExactType::Char(_) => (BPCHAR, -1, "character"),
-            ExactType::Varchar(_) => (VARCHAR, -1, "character varying"),
-            ExactType::Uuid => (UUID, 16, "uuid"),
-            ExactType::Enum(_) | ExactType::Opaque(_) => (TEXT, -1, "text"),
-            ExactType::Json => (JSON, -1, "json"),
-            ExactType::Jsonb => (JSONB, -1, "jsonb"),
-            ExactType::Interval => (INTERVAL, 16, "interval"),
-            ExactType::Time => postgres_type(&SqlType::Time),
-            ExactType::Timestamp => postgres_type(&SqlType::Timestamp),
-            ExactType::Timestamptz => (TIMESTAMPTZ, 8, "timestamp with time zone"),
-        },
-    }
-}
-
-/// Returns the OID of a type in the `postgres` dialect.
-fn exact_oid(kind: &SqlType) -> u32 {
-    match kind {
-        SqlType::Array(element) if matches!(**element, SqlType::Array(_)) => TEXT,
-        SqlType::Array(element) => {
-            let element = exact_oid(element);
-            ARRAYS.iter().find(|(known, _)| *known == element).map_or(TEXT, |(_, array)| *array)
-        }
-        SqlType::Struct(fields) if exact::opaque::is_point(fields) => TEXT,
-        SqlType::Struct(_) => RECORD,
-        other => postgres_type(other).0,
-    }
-}
-
-/// How a session's results are written.
-#[derive(Clone)]
-pub(super) enum Encoding {
-    /// The columns have ksqlDB's types.
-    Ksqldb,
-    Postgres(TimeZone),
-}
+/// The column that a push query over a table gains. The protocol has no other way to mark a tombstone.
+const DELETED: &str = "_deleted";
+const OID_ARRAY: u32 = 1_028;
 
 /// Returns whether a type is a struct with named fields, or an array of one. A row constructor names them `F1`, `F2`, ...
 fn has_named_fields(kind: &SqlType) -> bool {
@@ -132,175 +31,136 @@ fn has_named_fields(kind: &SqlType) -> bool {
     }
 }
 
-impl Encoding {
-    /// A `STRUCT` is JSON in both dialects, because a record would lose the names of its fields.
-    pub(super) fn of_column(&self, column: &SelectedColumn) -> Self {
-        if has_named_fields(&column.kind) && !column.has_rows { Self::Ksqldb } else { self.clone() }
+pub(super) fn described_oid(kind: &SqlType, has_oid_arrays: bool) -> u32 {
+    match kind {
+        SqlType::Array(element) if has_oid_arrays && **element == SqlType::Bigint => OID_ARRAY,
+        _ => type_oids::oid_of(kind),
+    }
+}
+
+/// An `oid[]` has the binary form of an `integer[]`, except for the type of its elements in the third word.
+fn binary_oids(items: &[Value], zone: &TimeZone) -> Result<Option<Vec<u8>>, ValueError> {
+    let as_integer = |item: &Value| match item {
+        Value::Bigint(oid) => u32::try_from(*oid)
+            .map(|oid| Value::Integer(oid.cast_signed()))
+            .map_err(|_| ValueError::OutOfRange("OID")),
+        _ => Ok(Value::Null),
+    };
+    let integers = Value::array(items.iter().map(as_integer).collect::<Result<_, _>>()?);
+    let mut bytes = to_binary(&integers, &SqlType::Array(Box::new(SqlType::Integer)), zone);
+    bytes.iter_mut().for_each(|bytes| bytes[8..12].copy_from_slice(&type_oids::OID.to_be_bytes()));
+    Ok(bytes)
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct ResultColumn {
+    pub(super) name: String,
+    /// The type in which its values arrive.
+    pub(super) kind: SqlType,
+    /// With `ksqldb`, the values are converted to ksqlDB's types.
+    dialect: Dialect,
+    /// See [`Sql::has_oid_arrays`].
+    has_oid_arrays: bool,
+}
+
+impl ResultColumn {
+    pub(super) fn new(name: &str, kind: SqlType, dialect: Dialect) -> Self {
+        // A `STRUCT` is JSON in both dialects, because a record would lose the names of its fields.
+        let dialect = if has_named_fields(&kind) { Dialect::Ksqldb } else { dialect };
+        Self { name: name.to_owned(), kind, dialect, has_oid_arrays: false }
     }
 
-    pub(super) fn column_name(&self, column: &SelectedColumn) -> String {
-        match self {
-            Self::Ksqldb => shown_name(&column.name),
-            Self::Postgres(_) if column.keeps_case => column.name.to_string(),
-            Self::Postgres(_) => field_name(&column.name),
-        }
+    pub(super) fn text(name: &str) -> Self {
+        Self::new(name, SqlType::String, Dialect::Postgres)
     }
 
-    pub(super) fn field(&self, name: &str, kind: &SqlType, is_binary: bool) -> FieldDescription {
-        let mut field = field(name, kind, is_binary);
-        if let Self::Postgres(_) = self {
-            field.type_id = exact_oid(kind);
-        }
-        field
+    /// Returns the columns of a query.
+    pub(super) fn all(columns: &[SelectedColumn], sql: &Sql, marks_deletes: bool) -> Vec<Self> {
+        let Sql { dialect, has_oid_arrays, .. } = *sql;
+        let column = |column: &SelectedColumn| {
+            let name = if column.keeps_case { column.name.to_string() } else { field_name(&column.name) };
+            let plain = Self { has_oid_arrays, ..Self::new(&name, column.kind.clone(), dialect) };
+            if column.has_rows { Self { dialect, ..plain } } else { plain }
+        };
+        let marker = marks_deletes.then(|| Self::new(DELETED, SqlType::Boolean, dialect));
+        columns.iter().map(column).chain(marker).collect()
     }
 
-    /// Returns `None` for null.
-    pub(super) fn text(&self, value: &Value, kind: &SqlType) -> Option<String> {
-        match self {
-            Self::Ksqldb => text(value, kind),
-            Self::Postgres(zone) => to_text(value, kind, zone),
-        }
+    /// Returns the columns of `RETURNING`, which has the `postgres` dialect on any connection.
+    pub(super) fn returned(columns: &[SelectedColumn]) -> Vec<Self> {
+        Self::all(columns, &Sql::generated(String::new(), Dialect::Postgres), false)
     }
 
-    /// Returns `None` for null.
-    pub(super) fn binary(&self, value: &Value, kind: &SqlType) -> Option<Vec<u8>> {
-        let Self::Postgres(_) = self else { return binary(value, kind) };
-        Some(match (value, exact_oid(kind)) {
-            (Value::Null, _) => return None,
-            (_, TEXT) => self.text(value, kind)?.into_bytes(),
-            (Value::Integer(number), INT2) => number.to_be_bytes()[2..].into(),
-            (Value::Double(number), FLOAT4) => (*number as f32).to_be_bytes().into(),
-            (Value::String(number), NUMERIC) => numeric(number),
-            (Value::String(uuid), UUID) => hex::decode(uuid.replace('-', "")).ok()?,
-            (Value::String(json), JSONB) => [&[1], json.as_bytes()].concat(),
-            (Value::Date(days @ (i32::MIN | i32::MAX)), _) => days.to_be_bytes().into(),
-            (_, TIMESTAMP | TIMESTAMPTZ) => {
-                let micros = timestamp::micros_of(value).ok()?;
-                if timestamp::is_finite(micros) { micros - EPOCH_MS * 1_000 } else { micros }
-                    .to_be_bytes()
-                    .into()
+    /// Returns the type that the client gets.
+    pub(super) fn shown_kind(&self) -> SqlType {
+        match &self.kind {
+            SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_) if self.dialect.is_ksqldb() => {
+                SqlType::JSON
             }
-            (_, INTERVAL) => {
-                let Interval { months, days, micros } = Interval::of(value)?;
-                [&micros.to_be_bytes()[..], &days.to_be_bytes(), &months.to_be_bytes()].concat()
+            kind if self.dialect.is_ksqldb() => kind.in_ksqldb(),
+            kind => kind.clone(),
+        }
+    }
+
+    pub(super) fn oid(&self) -> u32 {
+        described_oid(&self.shown_kind(), self.has_oid_arrays)
+    }
+
+    /// Returns the name of the type for `DESCRIBE`.
+    pub(super) fn type_name(&self) -> String {
+        match self.shown_kind() {
+            SqlType::JSON | SqlType::Map(..) if self.kind != SqlType::JSON => format!("json ({})", self.kind),
+            shown => exact::type_name(&shown),
+        }
+    }
+
+    /// Returns `None` for NULL.
+    pub(super) fn encode(
+        &self,
+        value: &Value,
+        is_binary: bool,
+        zone: &TimeZone,
+    ) -> Result<Option<Vec<u8>>, ValueError> {
+        let encoded = |value: &Value, kind: &SqlType| match value {
+            _ if is_binary => to_binary(value, kind, zone),
+            _ => to_text(value, kind, zone).map(String::into_bytes),
+        };
+        if let Value::Array(items) = value
+            && is_binary
+            && self.oid() == OID_ARRAY
+        {
+            return binary_oids(items, zone);
+        }
+        if !self.dialect.is_ksqldb() {
+            return Ok(encoded(value, &self.kind));
+        }
+        let kind = self.kind.in_ksqldb();
+        Ok(match in_ksqldb(value, &self.kind)? {
+            value @ (Value::Array(_) | Value::Map(_) | Value::Struct(_)) => {
+                Some(response_json(&value, &kind).into_bytes())
             }
-            (Value::Array(_) | Value::Struct(_), _) => self.composite(value.elements(), kind),
-            _ => binary(value, kind)?,
+            Value::Double(number) if !is_binary => {
+                Some(format!("{number:?}").trim_end_matches(".0").replace("inf", "Infinity").into_bytes())
+            }
+            value => encoded(&value, &kind),
         })
     }
-
-    /// An array has its dimensions, a flag for NULLs, the element type, its length and its lower bound. A record has its
-    /// length, and a type before each field.
-    fn composite(&self, parts: &[Value], kind: &SqlType) -> Vec<u8> {
-        let count = u32::try_from(parts.len()).unwrap_or(u32::MAX);
-        let mut bytes = BytesMut::new();
-        if let SqlType::Array(element) = kind {
-            let header =
-                [count.min(1), parts.iter().any(Value::is_null).into(), exact_oid(element), count, 1];
-            header.iter().take(if count == 0 { 3 } else { 5 }).for_each(|word| bytes.put_u32(*word));
-            parts.iter().for_each(|part| put_cell(&mut bytes, self.binary(part, element)));
-        } else if let SqlType::Struct(fields) = kind {
-            bytes.put_u32(count);
-            for (part, field) in parts.iter().zip(fields) {
-                bytes.put_u32(exact_oid(&field.kind));
-                put_cell(&mut bytes, self.binary(part, &field.kind));
-            }
-        }
-        bytes.into()
-    }
 }
 
-/// Appends a value with its length, which is -1 for null.
-pub(super) fn put_cell(output: &mut BytesMut, cell: Option<Vec<u8>>) {
-    output.put_i32(cell.as_ref().and_then(|bytes| bytes.len().try_into().ok()).unwrap_or(-1));
-    output.extend_from_slice(&cell.unwrap_or_default());
-}
-
-pub(super) fn type_name(kind: &SqlType, dialect: Dialect) -> String {
-    match (kind, postgres_type(kind)) {
-        (SqlType::Array(_), _) if !dialect.is_ksqldb() && !has_named_fields(kind) => exact::type_name(kind),
-        (SqlType::Decimal { precision, scale }, _) => format!("numeric({precision},{scale})"),
-        _ if kind.has_exact_type() => exact::type_name(kind),
-        (_, (JSON, ..)) => format!("json ({kind})"),
-        (_, (.., name)) => name.to_owned(),
-    }
-}
-
-fn field(name: &str, kind: &SqlType, is_binary: bool) -> FieldDescription {
-    let (oid, size, _) = postgres_type(kind);
-    let modifier = if let SqlType::Decimal { precision, scale } = kind {
-        ((precision << 16 | scale) + 4).cast_signed()
-    } else {
-        -1
+pub(super) fn row_description(columns: &[ResultColumn], formats: &Formats) -> Backend {
+    let field = |(index, column): (usize, &ResultColumn)| {
+        let oid = column.oid();
+        let modifier = type_oids::modifier_of(&column.shown_kind());
+        let name = column.name.replace('\0', "\\0");
+        FieldDescription::new(
+            name,
+            0,
+            0,
+            oid,
+            type_oids::length_of(oid),
+            modifier,
+            formats.is_binary(index).into(),
+        )
     };
-    FieldDescription::new(name.replace('\0', "\\0"), 0, 0, oid, size, modifier, is_binary.into())
-}
-
-fn without_zero_fraction(text: &str) -> String {
-    if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { text }.to_owned()
-}
-
-/// Returns `None` for null.
-pub(super) fn text(value: &Value, kind: &SqlType) -> Option<String> {
-    Some(match value {
-        Value::Null => return None,
-        Value::Boolean(value) => if *value { "t" } else { "f" }.to_owned(),
-        Value::Integer(number) => number.to_string(),
-        Value::Bigint(number) => number.to_string(),
-        Value::Double(number) => format!("{number:?}").trim_end_matches(".0").replace("inf", "Infinity"),
-        Value::Decimal(number) => number.to_string(),
-        Value::String(text) => text.to_string(),
-        Value::Bytes(bytes) => format!("\\x{}", hex::encode(bytes)),
-        Value::Time(ms) => without_zero_fraction(&format!(
-            "{:02}:{:02}:{:02}.{:03}",
-            ms / 3_600_000,
-            ms / 60_000 % 60,
-            ms / 1_000 % 60,
-            ms % 1_000
-        )),
-        Value::Date(_) | Value::Timestamp(_) => without_zero_fraction(&time_text(value)?).replace('T', " "),
-        Value::Array(_) | Value::Map(_) | Value::Struct(_) => response_json(value, kind),
-    })
-}
-
-/// Returns `None` for null.
-pub(super) fn binary(value: &Value, kind: &SqlType) -> Option<Vec<u8>> {
-    Some(match value {
-        Value::Boolean(value) => vec![u8::from(*value)],
-        Value::Integer(number) => number.to_be_bytes().into(),
-        Value::Bigint(number) => number.to_be_bytes().into(),
-        Value::Double(number) => number.to_be_bytes().into(),
-        Value::Decimal(number) => numeric(&number.to_string()),
-        Value::Bytes(bytes) => bytes.to_vec(),
-        Value::Time(ms) => (i64::from(*ms) * 1_000).to_be_bytes().into(),
-        Value::Date(days) => days.saturating_sub(EPOCH_DAYS).to_be_bytes().into(),
-        Value::Timestamp(ms) => ms.saturating_sub(EPOCH_MS).saturating_mul(1_000).to_be_bytes().into(),
-        _ => text(value, kind)?.into_bytes(),
-    })
-}
-
-/// Encodes the number of digits, the weight of the first, the sign, the scale, and the digits in base 10,000.
-fn numeric(number: &str) -> Vec<u8> {
-    let sign = match number {
-        "NaN" => 0xC000,
-        "Infinity" => 0xD000,
-        "-Infinity" => 0xF000,
-        _ if number.starts_with('-') => NUMERIC_NEGATIVE,
-        _ => 0,
-    };
-    let scale = number.split_once('.').map_or(0, |(_, fraction)| fraction.len());
-    let mut padded: String = number.chars().filter(char::is_ascii_digit).collect();
-    padded += &"0".repeat(scale.next_multiple_of(4) - scale);
-    let digit = |group: &[u8]| group.iter().fold(0, |sum, digit| sum * 10 + u16::from(digit - b'0'));
-    let mut digits: Vec<u16> =
-        padded.as_bytes().rchunks(4).rev().map(digit).skip_while(|digit| *digit == 0).collect();
-    let word = |count: usize| u16::try_from(count).unwrap_or(u16::MAX);
-    let weight =
-        if digits.is_empty() { 0 } else { word(digits.len() - 1).wrapping_sub(word(scale.div_ceil(4))) };
-    digits.truncate(digits.iter().rposition(|digit| *digit != 0).map_or(0, |last| last + 1));
-    [word(digits.len()), weight, sign, word(scale)]
-        .into_iter()
-        .chain(digits)
-        .flat_map(u16::to_be_bytes)
-        .collect()
+    Backend::RowDescription(RowDescription::new(columns.iter().enumerate().map(field).collect()))
 }

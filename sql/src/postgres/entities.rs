@@ -23,12 +23,11 @@ pub(super) fn listing(response: Option<&StatementResponse>, catalog: &Catalog, d
     match &response.entity {
         Entity::QueryDescription { query_description } => {
             let lines = query_description.execution_plan.lines().map(|line| vec![Some(line.to_owned())]);
-            Portal::listing(names(&["QUERY PLAN"]), lines)
+            Portal::listing(&["QUERY PLAN"], lines)
         }
-        Entity::ShowCreate { name, statement } => Portal::listing(
-            names(&["name", "statement"]),
-            [vec![Some(name.clone()), Some(statement.clone())]],
-        ),
+        Entity::ShowCreate { name, statement } => {
+            Portal::listing(&["name", "statement"], [vec![Some(name.clone()), Some(statement.clone())]])
+        }
         Entity::SourceDescription { source_description } => {
             source_listing(source_description, catalog, dialect)
         }
@@ -59,10 +58,12 @@ pub(super) fn listing(response: Option<&StatementResponse>, catalog: &Catalog, d
 
 /// Lists the columns of a source, or its whole description after `EXTENDED`.
 fn source_listing(description: &SourceDescription, catalog: &Catalog, dialect: Dialect) -> Portal {
-    match Relation::all(catalog, dialect).find(|relation| *relation.name == description.name) {
+    match Relation::named(&description.name, catalog, dialect) {
         Some(relation) if !description.extended => {
-            let rows = relation.columns.into_iter().map(|column| column.map(Some).into());
-            Portal::listing(names(&["column", "type"]), rows)
+            let rows = relation.attributes.iter().map(|attribute| {
+                vec![Some(attribute.column.name.clone()), Some(attribute.column.type_name())]
+            });
+            Portal::listing(&["column", "type"], rows)
         }
         _ => row_per_member(description),
     }
@@ -75,18 +76,18 @@ fn row_per_item(items: &[impl Serialize]) -> Portal {
     let mut fields: Vec<&String> = first.keys().collect();
     fields.sort_by_key(|field| !["id", "name"].contains(&field.as_str()));
     let rows = items.iter().map(|item| fields.iter().map(|field| item.get(*field).and_then(cell)).collect());
-    Portal::listing(fields.iter().map(|field| column_name(field)).collect(), rows)
+    Portal::listing(&fields.iter().map(|field| column_name(field)).collect::<Vec<_>>(), rows)
 }
 
 /// Returns the name and value of each member, except for empty lists.
 fn row_per_member(item: &impl Serialize) -> Portal {
     let filled = members(item).into_iter().filter(|(_, value)| !value.as_array().is_some_and(Vec::is_empty));
     let rows = filled.map(|(name, value)| vec![Some(column_name(&name)), cell(&value)]);
-    Portal::listing(names(&["name", "value"]), rows)
+    Portal::listing(&["name", "value"], rows)
 }
 
 fn empty_listing() -> Portal {
-    Portal::listing(names(&["name", "value"]), [])
+    Portal::listing(&["name", "value"], [])
 }
 
 fn members(item: &impl Serialize) -> Map<String, Json> {
@@ -94,10 +95,6 @@ fn members(item: &impl Serialize) -> Map<String, Json> {
         Json::Object(members) => members,
         _ => Map::new(),
     }
-}
-
-fn names(names: &[&str]) -> Vec<String> {
-    names.iter().map(|name| (*name).to_owned()).collect()
 }
 
 fn cell(value: &Json) -> Option<String> {

@@ -1,32 +1,33 @@
-//! Errors and notices, with their SQLSTATE codes.
+//! The errors and notices that a client gets.
 
 use std::io;
 
 use pgwire::messages::PgWireBackendMessage as Backend;
 use pgwire::messages::response::{ErrorResponse, NoticeResponse};
+use tidemill_sql_core::exact::ValueError;
 use tidemill_sql_ksql::engine::QueryError;
 
+use super::sqlstate::{self, Place, code_of};
 use crate::server::RequestError;
 
-pub(super) const CANCELED: &str = "57014";
-const INSUFFICIENT_PRIVILEGE: &str = "42501";
-pub(super) const INTERNAL: &str = "XX000";
-pub(super) const INVALID_LOGIN: &str = "28000";
-pub(super) const INVALID_PASSWORD: &str = "28P01";
-pub(super) const INVALID_VALUE: &str = "22023";
-pub(super) const LIMIT_EXCEEDED: &str = "54000";
-pub(super) const PROTOCOL_VIOLATION: &str = "08P01";
-pub(super) const SYNTAX: &str = "42601";
-pub(super) const TOO_MANY_CONNECTIONS: &str = "53300";
-pub(super) const UNKNOWN_NAME: &str = "26000";
-pub(super) const UNSUPPORTED: &str = "0A000";
+/// The class of the errors in a statement that have no code of their own.
+const INVALID_STATEMENT: &str = "42000";
+pub(super) const DATA_EXCEPTION: &str = "22000";
 
 /// The failure of a statement or of the connection.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     /// The client is told.
     #[error("{message}")]
-    Reported { code: &'static str, message: String },
+    Reported {
+        code: &'static str,
+        message: String,
+        /// The number of the character in the client's text, from 1.
+        position: Option<usize>,
+    },
+    /// The client is told, and the connection ends.
+    #[error("{message}")]
+    Fatal { code: &'static str, message: String },
     #[error(transparent)]
     Connection(#[from] io::Error),
 }
@@ -35,22 +36,52 @@ pub(super) type Result<T = ()> = std::result::Result<T, Error>;
 
 impl Error {
     pub(super) fn new(code: &'static str, message: impl Into<String>) -> Self {
-        Self::Reported { code, message: message.into() }
+        Self::Reported { code, message: message.into(), position: None }
     }
 
-    /// Returns the message for the client. `severity` is `ERROR`, or `FATAL` if the connection ends.
-    pub(super) fn response(self, severity: &str) -> io::Result<Backend> {
-        match self {
-            Self::Reported { code, message } => {
-                Ok(Backend::ErrorResponse(ErrorResponse::new(fields(severity, code, &message))))
-            }
-            Self::Connection(error) => Err(error),
+    pub(super) fn fatal(code: &'static str, message: impl Into<String>) -> Self {
+        Self::Fatal { code, message: message.into() }
+    }
+
+    pub(super) fn is_canceled(&self) -> bool {
+        matches!(self, Self::Reported { code: sqlstate::CANCELED, .. })
+    }
+
+    /// Takes the code from the wording of the message, or else uses `default`.
+    pub(super) fn worded(default: &'static str, message: String) -> Self {
+        Self::new(code_of(&message).unwrap_or(default), message)
+    }
+
+    /// Finds the position that the message names. It is relative to `statement`, which is a part of `script`.
+    pub(super) fn placed_in(mut self, script: &str, statement: &str) -> Self {
+        if let Self::Reported { message, position, .. } = &mut self
+            && let Some((Place { line, column }, _)) = sqlstate::placed(message)
+        {
+            let start = statement.as_ptr().addr().saturating_sub(script.as_ptr().addr());
+            let earlier_lines = statement.split_inclusive('\n').take(line.saturating_sub(1));
+            let before = earlier_lines.chain(script.get(..start)).map(|text| text.chars().count());
+            *position = Some(before.sum::<usize>() + column);
         }
+        self
+    }
+
+    /// Returns the message for the client. `is_fatal` says whether the connection ends.
+    pub(super) fn response(self, is_fatal: bool) -> io::Result<Backend> {
+        let fields = match self {
+            Self::Reported { code, message, position } => {
+                let mut fields = fields(if is_fatal { "FATAL" } else { "ERROR" }, code, &message);
+                fields.extend(position.map(|position| (b'P', position.to_string())));
+                fields
+            }
+            Self::Fatal { code, message } => fields("FATAL", code, &message),
+            Self::Connection(error) => return Err(error),
+        };
+        Ok(Backend::ErrorResponse(ErrorResponse::new(fields)))
     }
 }
 
-pub(super) fn warning(message: &str) -> Backend {
-    Backend::NoticeResponse(NoticeResponse::new(fields("WARNING", "01000", message)))
+pub(super) fn warning(code: &str, message: &str) -> Backend {
+    Backend::NoticeResponse(NoticeResponse::new(fields("WARNING", code, message)))
 }
 
 /// A zero byte would end a field early.
@@ -60,23 +91,37 @@ fn fields(severity: &str, code: &str, message: &str) -> Vec<(u8, String)> {
         .into()
 }
 
+fn request_code(error: &RequestError) -> &'static str {
+    match error {
+        RequestError::Forbidden(_) | RequestError::ForbiddenTopic(_) => sqlstate::INSUFFICIENT_PRIVILEGE,
+        RequestError::Canceled => sqlstate::CANCELED,
+        RequestError::TooManyQueries => sqlstate::INSUFFICIENT_RESOURCES,
+        RequestError::Concurrent => sqlstate::SERIALIZATION_FAILURE,
+        RequestError::UnknownOutcome(_) => sqlstate::UNKNOWN_OUTCOME,
+        RequestError::Partial { cause, .. } => request_code(cause),
+        RequestError::Behind(_) | RequestError::Connect { .. } => sqlstate::INTERNAL,
+        RequestError::Failed(message) => code_of(message).unwrap_or(sqlstate::INTERNAL),
+        other => code_of(&other.to_string()).unwrap_or(INVALID_STATEMENT),
+    }
+}
+
 impl From<RequestError> for Error {
     fn from(error: RequestError) -> Self {
-        let message = error.to_string();
-        let code = match error {
-            RequestError::Forbidden(_) | RequestError::ForbiddenTopic(_) => INSUFFICIENT_PRIVILEGE,
-            RequestError::Canceled => CANCELED,
-            RequestError::TooManyQueries => "53000",
-            RequestError::Failed(_) | RequestError::Behind(_) | RequestError::Connect { .. } => INTERNAL,
-            _ if message.contains("Syntax Error") => SYNTAX,
-            _ => "42000",
-        };
-        Self::new(code, message)
+        Self::new(request_code(&error), error.to_string())
     }
 }
 
 impl From<QueryError> for Error {
     fn from(error: QueryError) -> Self {
-        Self::new(if error.is_denial() { INSUFFICIENT_PRIVILEGE } else { INTERNAL }, error.to_string())
+        if error.is_denial() {
+            return Self::new(sqlstate::INSUFFICIENT_PRIVILEGE, error.to_string());
+        }
+        Self::worded(sqlstate::INTERNAL, error.to_string())
+    }
+}
+
+impl From<ValueError> for Error {
+    fn from(error: ValueError) -> Self {
+        Self::worded(DATA_EXCEPTION, error.to_string())
     }
 }

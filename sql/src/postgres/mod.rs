@@ -1,20 +1,35 @@
 //! The Postgres wire protocol, version 3.0, over the same executors as the REST API.
 //!
-//! * `wire` frames messages, `startup` negotiates TLS and authenticates, and `connection` runs the simple and extended queries.
-//! * `statement` classifies and rewrites the text, with the literals of `parameters`, and `session` executes it.
-//! * A result is a `portal`. Its rows come from a query, from ksqlDB's `entities`, or from the `catalog` that psql reads.
-//! * `encoding` writes values, and `error` has the SQLSTATE codes.
+//! * `wire` frames messages and `frontend` decodes them. `startup` negotiates TLS and authenticates.
+//! * `connection` runs the simple and extended queries, and `cursors` and `copy_in` the statements that span messages.
+//! * `statement` classifies a text, with `control` for those of transactions and settings and `copy_syntax` for `COPY`.
+//!   `rewrite` adapts the others to the SQL server.
+//! * `prepared` fixes the types of a statement and decodes its parameters. `literals` writes those for ksqlDB's grammar.
+//! * `session` executes a statement, with the `settings` and the `transaction` of its connection.
+//! * A result is a `portal`. Its rows come from a query or from ksqlDB's `entities`, and `encoding` writes them.
+//! * `catalog` has `pg_catalog` and `information_schema`, and `error` and `sqlstate` have the error codes.
 
 mod catalog;
 mod connection;
+mod control;
+mod copy_in;
+mod copy_syntax;
+mod cursors;
 mod encoding;
 mod entities;
 mod error;
-mod parameters;
+mod frontend;
+pub(crate) mod fuzzing;
+mod literals;
 mod portal;
+mod prepared;
+mod rewrite;
 mod session;
+mod settings;
+mod sqlstate;
 mod startup;
 mod statement;
+mod transaction;
 mod wire;
 
 use std::collections::HashMap;
@@ -27,7 +42,8 @@ use tidemill_http_server::{Logins, Socket, without_delay};
 use tokio::net::TcpListener;
 use tokio::sync::{Notify, Semaphore};
 
-use self::error::{Error, TOO_MANY_CONNECTIONS};
+use self::error::Error;
+use self::sqlstate::TOO_MANY_CONNECTIONS;
 use crate::server::Instance;
 
 /// Above this number of authenticated connections, a login is rejected.
@@ -72,7 +88,7 @@ async fn converse(server: &Arc<Server>, socket: Box<dyn Socket>, host: IpAddr) -
         let message = format!("too many connections: the server allows {MAX_SESSIONS}");
         return wire.close_with(Error::new(TOO_MANY_CONNECTIONS, message)).await;
     };
-    let key = rand::random();
+    let key = [session.login.process_id, rand::random()];
     startup::welcome(&mut wire, key)?;
     server.cancellations.lock().insert(key, Arc::clone(&wire.cancel));
     let ended = connection::Connection::new(wire, session).run().await;

@@ -1,114 +1,236 @@
-//! Recognizes the statements that the listener executes itself. It rewrites the others for the SQL server: parameters, Postgres's
-//! case folding and the schema `public`.
+//! Classifies a statement by the component that executes it.
+
+use std::ops::Range;
 
 use tidemill_sql_core::Dialect;
 use tidemill_sql_ksql::parser::token_texts;
 
-use super::error::{Error, LIMIT_EXCEEDED, Result, SYNTAX, UNSUPPORTED};
-use super::parameters::Parameter;
-use crate::server::{MAX_BODY_BYTES, begins_query};
+use super::control::Control;
+use super::copy_syntax::{self, CopyTable};
+use super::error::{Error, Result};
+use super::rewrite::rewritten;
+use super::sqlstate::{SYNTAX, UNSUPPORTED, WRONG_STATE};
+use crate::server::begins_query;
+use tidemill_sql_files::copy::CopyOptions;
 
-/// A statement by the component that executes it. Text for the engine ends with a semicolon.
+/// The first words of Postgres's statements that have no counterpart, and ksqlDB's that only the shell has.
+const UNSUPPORTED_STATEMENTS: [(&[&str], &str); 4] = [
+    (&["DEFINE", "UNDEFINE", "PRINT", "RUN"], "use tidemill sql"),
+    (&["PREPARE", "EXECUTE"], "use the prepared statements of the driver"),
+    (&["LISTEN", "NOTIFY"], "follow a view with EMIT CHANGES"),
+    (
+        &["ANALYZE", "CALL", "COMMENT", "DO", "GRANT", "LOCK", "MERGE", "REINDEX", "REVOKE", "VACUUM"],
+        "omit it",
+    ),
+];
+
+/// A text for the SQL server, which ends with a semicolon.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Sql {
+    pub(super) text: String,
+    /// A query of the catalog has the `postgres` dialect on any connection.
+    pub(super) dialect: Dialect,
+    /// Whether it has an `EMIT` clause.
+    pub(super) is_push: bool,
+    /// Whether it names the schema `public`, so that `search_path` need not have it.
+    pub(super) has_schema: bool,
+    /// Whether it names the type `oid[]`. Its arrays of `bigint`, which holds an OID here, are then described as that type:
+    /// asyncpg needs it for the query with which it looks up all other arrays.
+    pub(super) has_oid_arrays: bool,
+}
+
+impl Sql {
+    /// Returns a statement that the server has written.
+    pub(super) fn generated(text: String, dialect: Dialect) -> Self {
+        Self { text, dialect, is_push: false, has_schema: false, has_oid_arrays: false }
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Statement {
     Empty,
-    Begin,
-    Commit,
-    Rollback,
+    Control(Control),
     /// One prepared statement, or all.
     Deallocate(Option<String>),
-    /// `SET name = value`, as opposed to ksqlDB's `SET 'name' = 'value'`.
-    SetSetting {
+    Declare {
         name: String,
-        value: String,
+        query: Sql,
+        is_binary: bool,
+        /// Whether it outlives its transaction.
+        is_held: bool,
     },
-    ShowSetting(&'static str),
-    /// `SET` or, without a value, `UNSET`.
-    SetProperty {
+    /// `FETCH`, or `MOVE` if it skips the rows.
+    Fetch {
         name: String,
-        value: Option<String>,
+        count: usize,
+        skips_rows: bool,
     },
-    /// A query of `pg_catalog`, as the client wrote it.
-    Catalog(String),
-    Query(String),
-    /// `COPY (query) TO STDOUT`, which psql prints row by row.
-    Copy(String),
+    /// One cursor, or all.
+    Close(Option<String>),
+    Query(Sql),
+    CopyOut {
+        query: Sql,
+        options: CopyOptions,
+    },
+    CopyIn {
+        table: CopyTable,
+        options: CopyOptions,
+    },
     /// `SHOW`, `DESCRIBE` and `EXPLAIN`.
-    Listing(String),
+    Listing(Sql),
+    /// A statement that changes the catalog or rows.
     Command {
-        text: String,
+        sql: Sql,
         tag: String,
     },
 }
 
-fn unquoted(token: &str) -> String {
-    token
-        .strip_prefix('\'')
-        .and_then(|rest| rest.strip_suffix('\''))
-        .map_or_else(|| token.to_owned(), |text| text.replace("''", "'"))
+/// The tokens of a statement, without its semicolon.
+pub(super) struct Words<'a> {
+    pub(super) text: &'a str,
+    /// Each with its offset.
+    pub(super) tokens: Vec<(usize, &'a str)>,
+    upper: Vec<String>,
+}
+
+impl<'a> Words<'a> {
+    pub(super) fn of(text: &'a str) -> Self {
+        let tokens: Vec<(usize, &str)> =
+            token_texts(text).into_iter().filter(|(_, token)| *token != ";").collect();
+        Self { text, upper: tokens.iter().map(|(_, token)| token.to_ascii_uppercase()).collect(), tokens }
+    }
+
+    pub(super) fn upper(&self) -> Vec<&str> {
+        self.upper.iter().map(String::as_str).collect()
+    }
+
+    pub(super) fn token(&self, position: usize) -> &'a str {
+        self.tokens[position].1
+    }
+
+    /// Returns some of the tokens as a statement of their own, in which errors keep their positions.
+    pub(super) fn sql(&self, range: Range<usize>, dialect: Dialect) -> Sql {
+        let words = &self.upper()[range.clone()];
+        let is_query = words.first().is_some_and(|first| begins_query(first));
+        let dialect =
+            if is_query && words.windows(3).any(names_catalog) { Dialect::Postgres } else { dialect };
+        let is_connector = words.iter().take(3).any(|word| *word == "CONNECTOR");
+        Sql {
+            text: rewritten(self.text, &self.tokens[range], (!is_connector).then_some(dialect)),
+            dialect,
+            is_push: words.windows(2).any(|pair| matches!(pair, ["EMIT", "CHANGES" | "FINAL"])),
+            has_schema: words.windows(2).any(|pair| matches!(pair, ["PUBLIC" | "\"PUBLIC\"", "."])),
+            has_oid_arrays: words.windows(2).any(|pair| pair == ["OID", "["]),
+        }
+    }
+}
+
+/// Returns a name as Postgres folds it.
+pub(super) fn name_of(token: &str) -> String {
+    match token.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+        Some(quoted) => quoted.replace("\"\"", "\""),
+        None => token.to_ascii_lowercase(),
+    }
+}
+
+/// Returns the value of a string literal, or any other token unchanged.
+pub(super) fn string_of(token: &str) -> String {
+    let between_quotes =
+        |text: &'_ str| text.strip_prefix('\'')?.strip_suffix('\'').map(|inner| inner.replace("''", "'"));
+    match token.strip_prefix(['E', 'e']).and_then(between_quotes) {
+        Some(escaped) => {
+            let parts = escaped.split("\\\\").map(|part| {
+                part.replace("\\t", "\t").replace("\\n", "\n").replace("\\b", "\u{8}").replace("\\'", "'")
+            });
+            parts.collect::<Vec<_>>().join("\\")
+        }
+        None => between_quotes(token).unwrap_or_else(|| token.to_owned()),
+    }
 }
 
 impl Statement {
-    /// Reads one statement. `parameters` has the literals for `$1`, `$2`, ...
-    pub(super) fn read(text: &str, parameters: &[Parameter], dialect: Dialect) -> Result<Self> {
-        let tokens: Vec<(usize, &str)> =
-            token_texts(text).into_iter().filter(|(_, token)| *token != ";").collect();
-        let upper: Vec<String> = tokens.iter().map(|(_, token)| token.to_ascii_uppercase()).collect();
-        let words: Vec<&str> = upper.iter().map(String::as_str).collect();
-        let rewritten = |tokens| {
-            let folds_names = !words.iter().take(3).any(|word| *word == "CONNECTOR");
-            rewrite(text, tokens, parameters, folds_names.then_some(dialect))
-        };
-        let value = |index: usize| unquoted(tokens[index].1);
-        let unsupported = |message: &str| Err(Error::new(UNSUPPORTED, message));
+    /// Reads one statement.
+    pub(super) fn read(text: &str, dialect: Dialect) -> Result<Self> {
+        let statement = Words::of(text);
+        if let Some(control) = Control::read(&statement)? {
+            return Ok(Self::Control(control));
+        }
+        let words = statement.upper();
+        let whole = || statement.sql(0..words.len(), dialect);
+        let last_name = || name_of(statement.token(words.len() - 1));
         Ok(match words[..] {
             [] => Self::Empty,
-            ["BEGIN", ..] | ["START", "TRANSACTION", ..] => Self::Begin,
-            ["COMMIT" | "END"] => Self::Commit,
-            ["ROLLBACK" | "ABORT"] => Self::Rollback,
-            ["DEALLOCATE", "ALL"] => Self::Deallocate(None),
-            ["DEALLOCATE", _] => Self::Deallocate(Some(tokens[1].1.trim_matches('"').to_owned())),
-            ["SET", name, "=", _] if name.starts_with('\'') => {
-                Self::SetProperty { name: value(1), value: Some(value(3)) }
+            ["DEALLOCATE", "ALL"] | ["DEALLOCATE", "PREPARE", "ALL"] => Self::Deallocate(None),
+            ["DEALLOCATE", _] | ["DEALLOCATE", "PREPARE", _] => Self::Deallocate(Some(last_name())),
+            ["DECLARE", _, ..] => declaration(&statement, dialect)?,
+            [verb @ ("FETCH" | "MOVE"), ref direction @ .., _] => {
+                Self::Fetch { name: last_name(), count: row_count(direction)?, skips_rows: verb == "MOVE" }
             }
-            ["SET", "TIDEMILL", ".", "DIALECT", "=" | "TO", _] => {
-                Self::SetProperty { name: Dialect::PROPERTY.to_owned(), value: Some(value(5)) }
+            ["CLOSE", "ALL"] => Self::Close(None),
+            ["CLOSE", _] => Self::Close(Some(last_name())),
+            ["COPY", ..] => copy_syntax::read(&statement, dialect)?,
+            ["SHOW" | "LIST" | "DESCRIBE" | "EXPLAIN", ..] => Self::Listing(whole()),
+            ["SELECT", "VERSION" | "CURRENT_SCHEMA", "(", ")"] => {
+                Self::Query(statement.sql(0..words.len(), Dialect::Postgres))
             }
-            ["UNSET", _] => Self::SetProperty { name: value(1), value: None },
-            ["SET", "TIME", "ZONE", _] => Self::SetSetting { name: "TimeZone".to_owned(), value: value(3) },
-            ["SET", _, "=" | "TO", _, ..] => Self::SetSetting { name: value(1), value: value(3) },
-            ["SET", ..] => {
-                return unsupported(
-                    "this form of SET is not supported; a property is set with SET 'name' = 'value'",
-                );
+            [first, ..] if begins_query(first) => Self::Query(whole()),
+            [first, ..]
+                if let Some((_, advice)) =
+                    UNSUPPORTED_STATEMENTS.iter().find(|(known, _)| known.contains(&first)) =>
+            {
+                return Err(Error::new(
+                    UNSUPPORTED,
+                    format!("{first} is not supported over the Postgres protocol; {advice}"),
+                ));
             }
-            ["SHOW", "TRANSACTION", "ISOLATION", "LEVEL"] => Self::ShowSetting("transaction_isolation"),
-            ["SHOW", name] if let Some(name) = super::session::setting_name(name) => Self::ShowSetting(name),
-            ["SHOW" | "LIST" | "DESCRIBE" | "EXPLAIN", ..] => Self::Listing(rewritten(&tokens)?),
-            ["SELECT", "VERSION" | "CURRENT_SCHEMA", "(", ")"] => Self::Catalog(text.to_owned()),
-            ["SELECT" | "WITH", ..] if words.windows(3).any(names_catalog) => Self::Catalog(text.to_owned()),
-            [first, ..] if begins_query(first) => Self::Query(rewritten(&tokens)?),
-            ["COPY", "(", _, .., ")", "TO", "STDOUT"] => Self::Copy(rewritten(&tokens[2..tokens.len() - 3])?),
-            ["COPY", ..] => {
-                return unsupported("the only supported form of COPY is COPY (SELECT ..) TO STDOUT");
+            [
+                "CREATE",
+                object @ ("SCHEMA" | "INDEX" | "UNIQUE" | "TEMP" | "TEMPORARY" | "SEQUENCE" | "EXTENSION"),
+                ..,
+            ] => {
+                return Err(Error::new(UNSUPPORTED, format!("CREATE {object} is not supported")));
             }
-            ["DECLARE" | "FETCH", ..] => {
-                return unsupported(
-                    "cursors are not supported; use COPY (SELECT ..) TO STDOUT, or the driver's fetch size",
-                );
-            }
-            ["DEFINE" | "UNDEFINE" | "PRINT" | "RUN", ..] => {
-                return unsupported(
-                    "this statement is not supported over the Postgres protocol; use tidemill sql",
-                );
-            }
-            _ => Self::Command { text: rewritten(&tokens)?, tag: command_tag(&words) },
+            _ => Self::Command { sql: whole(), tag: command_tag(&words) },
         })
     }
 
-    /// Returns whether the result has a row description. Such a statement has no effects.
-    pub(super) fn returns_rows(&self) -> bool {
-        matches!(self, Self::ShowSetting(_) | Self::Catalog(_) | Self::Query(_) | Self::Listing(_))
+    /// Returns the text that can have parameters.
+    pub(super) fn sql(&self) -> Option<&Sql> {
+        match self {
+            Self::Query(sql) | Self::Listing(sql) | Self::Command { sql, .. } => Some(sql),
+            Self::Declare { query, .. } | Self::CopyOut { query, .. } => Some(query),
+            _ => None,
+        }
+    }
+}
+
+/// Parses `DECLARE name [options] CURSOR [WITH HOLD] FOR query`.
+fn declaration(statement: &Words<'_>, dialect: Dialect) -> Result<Statement> {
+    let words = statement.upper();
+    let head = words.iter().skip(2).position(|word| *word == "FOR").map(|count| &words[2..2 + count]);
+    let Some(head) = head.filter(|head| head.contains(&"CURSOR") && words.len() > head.len() + 3) else {
+        return Err(Error::new(SYNTAX, "Syntax Error: expected DECLARE name CURSOR FOR query"));
+    };
+    let has = |first: &str, second: &str| head.windows(2).any(|pair| pair == [first, second]);
+    if head.contains(&"SCROLL") && !has("NO", "SCROLL") {
+        return Err(Error::new(UNSUPPORTED, "SCROLL is not supported; a cursor can only move forward"));
+    }
+    Ok(Statement::Declare {
+        name: name_of(statement.token(1)),
+        query: statement.sql(head.len() + 3..words.len(), dialect),
+        is_binary: head.contains(&"BINARY"),
+        is_held: has("WITH", "HOLD"),
+    })
+}
+
+/// Parses the direction of `FETCH` or `MOVE`.
+fn row_count(direction: &[&str]) -> Result<usize> {
+    let ([direction @ .., "FROM" | "IN"] | direction) = direction;
+    match direction {
+        [] | ["NEXT" | "FORWARD"] => Ok(1),
+        ["ALL"] | ["FORWARD", "ALL"] => Ok(usize::MAX),
+        [count] | ["FORWARD", count] if let Ok(count @ 1..) = count.parse() => Ok(count),
+        _ => Err(Error::new(WRONG_STATE, "cursor can only scan forward, by NEXT, ALL or a positive count")),
     }
 }
 
@@ -138,104 +260,4 @@ fn command_tag(words: &[&str]) -> String {
         depth += i32::from(*word == "(") - i32::from(*word == ")");
     }
     format!("INSERT 0 {rows}")
-}
-
-/// Returns the number of a parameter at the start of some tokens.
-fn parameter(tokens: &[(usize, &str)]) -> Option<u16> {
-    let [(start, "$"), (next, number), ..] = tokens else { return None };
-    number.parse().ok().filter(|_| *next == start + 1)
-}
-
-/// Returns the highest number of a parameter.
-pub(super) fn parameter_count(text: &str) -> usize {
-    token_texts(text).windows(2).filter_map(parameter).max().unwrap_or(0).into()
-}
-
-/// Joins `tokens` with the text between them, so that errors keep their positions. With a `dialect`, `"name"` becomes the
-/// catalog's `NAME`. In the `postgres` dialect it gets backquotes, because `"NAME"` keeps its case there.
-fn rewrite(
-    text: &str,
-    tokens: &[(usize, &str)],
-    parameters: &[Parameter],
-    dialect: Option<Dialect>,
-) -> Result<String> {
-    let is_folded = |name: &&str| {
-        name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_')
-    };
-    let is_postgres = dialect == Some(Dialect::Postgres);
-    let quote = if is_postgres { '`' } else { '"' };
-    let mut result = String::new();
-    let mut copied = tokens[0].0;
-    let mut rest = tokens;
-    let mut previous = String::new();
-    // After a `WITH` clause, the schema tells a table from a query of the same name.
-    let mut keeps_schemas = false;
-    while let [(start, token), ..] = rest {
-        result.push_str(&text[copied..*start]);
-        let name = token
-            .strip_prefix('"')
-            .and_then(|name| name.strip_suffix('"'))
-            .filter(|_| dialect.is_some())
-            .filter(is_folded);
-        keeps_schemas |= is_postgres
-            && ["WITH", "RECURSIVE"].contains(&&*previous)
-            && rest.get(1).is_some_and(|(_, next)| next.eq_ignore_ascii_case("AS") || *next == "(");
-        let follows_keyword =
-            ["FROM", "JOIN", "INTO", "VIEW", "TABLE", "STREAM", "EXISTS"].contains(&&*previous);
-        let (replacement, count) = match (parameter(rest), rest.get(1)) {
-            (Some(number), _) => {
-                let given = usize::from(number).checked_sub(1).and_then(|index| parameters.get(index));
-                let given =
-                    given.ok_or_else(|| Error::new(SYNTAX, format!("there is no parameter ${number}")))?;
-                let next = rest.get(2).map(|(_, next)| next.to_ascii_uppercase()).unwrap_or_default();
-                // The spaces keep a minus sign from starting a comment, and a string from joining its neighbour.
-                (format!(" {} ", given.between(&previous, &next)), 2)
-            }
-            (_, Some((_, "."))) if name.unwrap_or(token).eq_ignore_ascii_case("public") => {
-                let is_removed = follows_keyword && !keeps_schemas;
-                (format!("{:>1$}", if is_removed { "" } else { "PUBLIC." }, token.len() + 1), 2)
-            }
-            _ if let Some(name) = name => (format!("{quote}{}{quote}", name.to_ascii_uppercase()), 1),
-            _ => ((*token).to_owned(), 1),
-        };
-        result.push_str(&replacement);
-        previous = token.to_ascii_uppercase();
-        if result.len() > MAX_BODY_BYTES {
-            return Err(Error::new(
-                LIMIT_EXCEEDED,
-                format!("with its parameters, the statement is larger than {MAX_BODY_BYTES} bytes"),
-            ));
-        }
-        copied = rest[count - 1].0 + rest[count - 1].1.len();
-        rest = &rest[count..];
-    }
-    Ok(result + ";")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parameters_and_names_are_rewritten_outside_strings_only() {
-        let read = Statement::read(
-            r#"SELECT 1-$1, '$1 "a"', "a", "Ab", `a` FROM public.t -- $2"#,
-            &[Parameter { literal: "-5".to_owned(), integer_type: None }],
-            Dialect::Ksqldb,
-        )
-        .unwrap();
-        assert_eq!(
-            read,
-            Statement::Query(r#"SELECT 1- -5 , '$1 "a"', "A", "Ab", `a` FROM        t;"#.to_owned())
-        );
-    }
-
-    #[test]
-    fn the_keys_of_a_connector_keep_their_case() {
-        let text = r#"CREATE SINK CONNECTOR c WITH ("topics"='a');"#;
-        assert_eq!(
-            Statement::read(text, &[], Dialect::Postgres).unwrap(),
-            Statement::Command { text: text.to_owned(), tag: "CREATE SINK CONNECTOR".to_owned() }
-        );
-    }
 }

@@ -21,6 +21,7 @@ mod functions;
 mod information;
 mod json;
 mod listings;
+mod load;
 mod queries;
 mod sources;
 
@@ -45,5 +46,6 @@ pub use information::{InfoResponse, ServerInfo};
 pub use json::from_json;
 pub(crate) use json::{to_json, to_text, try_from_json};
 pub use listings::{PlainViewInfo, PropertyInfo, PropertyList, TopicInfo, TypeList, VariableInfo, ViewInfo};
+pub use load::{LoadRequest, LoadResponse};
 pub use queries::{PersistentQueryDetails, QueryDescription, QueryErrorInfo, QueryErrorKind, QuerySummary};
 pub use sources::{GroupOffsets, PartitionOffsets, SourceDescription, SourceSummary, TopicOffsets};

@@ -1,6 +1,6 @@
 //! The REST API of ksqlDB, over HTTP/1.1 and HTTP/2.
 //!
-//! * Handlers: `statements` (`/ksql`), `rows` and `web_socket` (queries), `inserts`, `information` (this
+//! * Handlers: `statements` (`/ksql`), `rows` and `web_socket` (queries), `inserts`, `load`, `information` (this
 //!   server) and `cluster` (all servers).
 //! * Responses: `response` builds bodies and errors, `row_text` encodes rows,
 //!   `notices` adds warnings, and `chunks` streams bodies.
@@ -12,6 +12,7 @@ mod cluster;
 mod connections;
 mod information;
 mod inserts;
+mod load;
 mod notices;
 mod response;
 mod row_text;
@@ -55,6 +56,7 @@ pub(crate) fn router(instance: Arc<Instance>) -> Router {
             .route("/query-stream", post(rows::query_stream))
             .route("/close-query", post(rows::close))
             .route("/inserts-stream", post(inserts::insert))
+            .route("/load", post(load::load))
             .route("/ws/query", any(web_socket::query));
     }
     router

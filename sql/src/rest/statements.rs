@@ -18,7 +18,7 @@ pub(super) async fn execute(
     let client_token = Arc::new(());
     let request =
         Request { client_token: Some(Arc::downgrade(&client_token)), ..Request::read(&body, caller)? };
-    let mut executed = blocking(move || instance.statements.execute(&request)).await?;
+    let mut executed = blocking(move || instance.statements.execute_script(&request)).await?;
     if let Some(first) = executed.responses.first_mut() {
         first.add_warnings(executed.warnings.iter().cloned());
     }

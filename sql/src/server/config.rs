@@ -16,6 +16,7 @@ use tidemill_sql_standard::BatchLimits;
 use super::keys::{self, FAIL_ON_PRODUCTION_ERROR, KEYS, full_name, is_per_query};
 
 pub(super) const POSTGRES_LISTENER: &str = "tidemill.postgres.listener";
+const POSTGRES_PASSWORD: &str = "tidemill.postgres.password.";
 const ADVERTISED: &str = "ksql.advertised.listener";
 
 /// The configuration of a server. `docs/configuration.md` describes the keys.
@@ -66,6 +67,11 @@ impl SqlServerConfig {
     /// Returns whether the server runs only the statements of a queries file.
     pub(crate) fn is_headless(&self) -> bool {
         self.queries_file.is_some()
+    }
+
+    /// Returns the password with which a user logs in to the Postgres port by SCRAM.
+    pub(crate) fn postgres_password(&self, user: &str) -> Option<&str> {
+        self.properties.get(&format!("{POSTGRES_PASSWORD}{user}")).map(String::as_str)
     }
 
     /// Creates the default configuration for the Kafka cluster at `bootstrap`, a comma-separated list of

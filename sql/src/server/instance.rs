@@ -9,6 +9,7 @@ use tidemill_access::Authorizer;
 use tidemill_sql_standard::BatchEngine;
 use tokio::runtime::Handle;
 
+use super::changes::{TableChanges, TopicWriters};
 use super::cluster::membership::Cluster;
 use super::commands::log::{self, CommandLogError, CommandReader};
 use super::commands::runner::CommandRunner;
@@ -40,6 +41,7 @@ pub(crate) struct Instance {
     pub(crate) commands: Arc<CommandRunner>,
     pub(crate) statements: StatementExecutor,
     pub(crate) inserts: Arc<Inserts>,
+    pub(crate) changes: Arc<TableChanges>,
     pub(crate) queries: QueryExecutor,
     pub(crate) open_queries: Arc<OpenQueries>,
     pub(crate) cluster: Cluster,
@@ -99,6 +101,11 @@ impl Instance {
             pull: Arc::clone(&pull),
             engine: Arc::clone(&engine),
         });
+        let changes = Arc::new(TableChanges {
+            batch: Arc::clone(&batch),
+            inserts: Arc::clone(&inserts),
+            writers: TopicWriters::new(Arc::clone(&context), engine),
+        });
         Self {
             statements: StatementExecutor {
                 context: Arc::clone(&context),
@@ -107,6 +114,7 @@ impl Instance {
                 connectors,
                 describer,
                 inserts: Arc::clone(&inserts),
+                changes: Arc::clone(&changes),
                 inference,
             },
             queries: QueryExecutor {
@@ -125,6 +133,7 @@ impl Instance {
             context,
             commands,
             inserts,
+            changes,
             open_queries,
             rebuilds,
             persistent,
@@ -144,6 +153,7 @@ impl Instance {
         while !self.context.is_stopping.load(Ordering::Acquire) {
             self.persistent.check_topics(|| self.commands.current());
             follower.check();
+            self.changes.writers.close_idle();
             std::thread::sleep(INTERVAL);
         }
     }

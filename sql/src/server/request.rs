@@ -11,6 +11,7 @@ use tidemill_sql_ksql::expressions::AnalysisError;
 use super::access::Caller;
 use super::commands::log::CommandLogError;
 use super::statements::settings;
+use super::transient::scope::QueryScope;
 use crate::responses::{ErrorBody, ErrorKind};
 
 /// The maximum size of a request body, of one line of `/inserts-stream`, or of a Postgres message.
@@ -49,6 +50,7 @@ pub(crate) struct Request {
     pub(crate) tally: Arc<Tally>,
     /// The warnings of the queries that maintain the tables that it reads.
     pub(crate) inherited: Arc<Tally>,
+    pub(crate) scope: Arc<QueryScope>,
 }
 
 /// A parsed `SELECT` of a request.
@@ -92,6 +94,13 @@ pub(crate) enum RequestError {
     Failed(String),
     #[error("{0}")]
     Behind(String),
+    #[error("could not serialize access, because another server has written the table; repeat the statement")]
+    Concurrent,
+    #[error("it is unknown whether the rows were written: {0}")]
+    UnknownOutcome(String),
+    /// A topic without transactions keeps the rows before a failure.
+    #[error("{cause}; the {count} rows before the failure were written")]
+    Partial { count: u64, cause: Box<Self> },
 }
 
 impl RequestError {
@@ -113,7 +122,9 @@ impl RequestError {
             Self::Assertion { .. } => 41_700,
             Self::NoRegistry { .. } => 42_801,
             Self::Connect { status, .. } => u32::from(*status) * 100,
-            Self::Failed(_) => 50_000,
+            Self::Concurrent => 40_900,
+            Self::Partial { cause, .. } => cause.code(),
+            Self::Failed(_) | Self::UnknownOutcome(_) => 50_000,
             Self::Behind(_) => 50_301,
         }
     }
@@ -204,6 +215,7 @@ impl Request {
             must_not_wait: false,
             tally: Arc::default(),
             inherited: Arc::default(),
+            scope: Arc::default(),
         })
     }
 
@@ -213,7 +225,7 @@ impl Request {
     }
 
     /// Returns whether the client disconnected before the response started.
-    pub(super) fn is_abandoned(&self) -> bool {
+    pub(crate) fn is_abandoned(&self) -> bool {
         self.client_token.as_ref().is_some_and(|client_token| client_token.strong_count() == 0)
     }
 }

@@ -23,7 +23,7 @@ use tidemill_sql_ksql::ast::{CreateSource, CreateSourceAs, Properties, Query, So
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::{Problems, queryable_topology};
 use tidemill_sql_ksql::expressions::AnalysisError;
-use tidemill_sql_ksql::parser::ParsedStatement;
+use tidemill_sql_ksql::parser::{ParsedStatement, with_microseconds};
 
 use super::{INSERT_ID_PREFIX, Session, SqlError, StartedQuery};
 
@@ -119,7 +119,7 @@ impl Session {
         };
         let mut upgrade = Ok(());
         if let Some(existing) = &existing {
-            if existing.is_read_only {
+            if existing.is_read_only || existing.is_owned() {
                 let kind = word(create.kind);
                 return Err(AnalysisError::new(format!(
                     "Cannot add {kind} '{name}': CREATE OR REPLACE is not supported on source {kind}s."
@@ -315,7 +315,11 @@ impl Session {
         text: &Arc<str>,
     ) -> Result<(), AnalysisError> {
         let name = &existing.name;
-        let altered = altered(existing, columns)?;
+        let mut columns = columns.to_vec();
+        for (_, kind, _) in columns.iter_mut().filter(|_| existing.is_owned()) {
+            *kind = with_microseconds(kind.clone());
+        }
+        let altered = altered(existing, &columns)?;
         let definition = self.definitions.get(name).cloned();
         let mut definition =
             definition.ok_or_else(|| AnalysisError::new(format!("{name} has no definition")))?;
@@ -403,6 +407,7 @@ impl Session {
                 ))
             }
             Statement::CreatePlainView(create) => self.plain_view_consequence(&create.name),
+            Statement::RenamePlainView { name, .. } => self.rename_consequence(name),
             Statement::CreateSource(CreateSource { name, or_replace: true, .. })
             | Statement::AlterSource { name, .. } => {
                 let readers = self.readers(name);

@@ -1,6 +1,6 @@
-//! Executes `CREATE VIEW` and `DROP VIEW`.
+//! Executes `CREATE VIEW`, `ALTER VIEW` and `DROP VIEW`.
 //!
-//! Invariant: everything that a plain view reads exists, and no view reads itself.
+//! Invariant: no view reads itself. Everything that a plain view reads exists, unless it is a view that was renamed.
 
 use std::sync::Arc;
 
@@ -19,7 +19,14 @@ impl StartedQuery {
 }
 
 /// As in Postgres, a new definition may only append columns, so that the readers of a view stay valid.
-fn check_columns(old: &PlainView, new: &PlainView) -> Result<(), AnalysisError> {
+fn check_replacement(old: &PlainView, new: &PlainView) -> Result<(), AnalysisError> {
+    if old.dialect != new.dialect {
+        let own = old.dialect.name();
+        return Err(AnalysisError::new(format!(
+            "Cannot replace view {}, which has the {own} dialect; SET 'tidemill.dialect' = '{own}', or drop the view first.",
+            old.name
+        )));
+    }
     let changed =
         old.columns.iter().enumerate().find(|(position, column)| new.columns.get(*position) != Some(column));
     let Some((_, column)) = changed else { return Ok(()) };
@@ -58,14 +65,58 @@ impl Session {
         if let Some(read) = view.reads.iter().find(is_missing) {
             return Err(AnalysisError::new(format!("{read} does not exist.")));
         }
+        self.check_no_cycle_through(&view)?;
         if let Some(existing) = existing {
-            self.check_replacement(&existing, &view)?;
+            check_replacement(&existing, &view)?;
         }
         self.catalog.put_plain_view(view);
         Ok(())
     }
 
-    fn check_replacement(&self, old: &PlainView, new: &PlainView) -> Result<(), AnalysisError> {
+    /// The readers of the view keep the old name, so that another view can take its place.
+    pub(super) fn rename_plain_view(
+        &mut self,
+        name: &Arc<str>,
+        new_name: &Arc<str>,
+    ) -> Result<(), AnalysisError> {
+        let Some(view) = self.catalog.plain_view(name) else {
+            return Err(AnalysisError::new(match self.catalog.source(name) {
+                Some(_) => format!("Renaming {name} is not supported; only a plain view can be renamed."),
+                None => format!("View {name} does not exist.{}", self.catalog.suggestion(name)),
+            }));
+        };
+        if self.catalog.source(new_name).is_some() || self.catalog.plain_view(new_name).is_some() {
+            return Err(AnalysisError::new(format!(
+                "Cannot rename view {name} to {new_name}: a stream, table or view with the same name already exists"
+            )));
+        }
+        let renamed = view.renamed(new_name);
+        self.check_no_cycle_through(&renamed)?;
+        self.catalog.remove_plain_view(name);
+        self.catalog.put_plain_view(Arc::new(renamed));
+        Ok(())
+    }
+
+    /// Returns the warning for the views that name a view which is about to be renamed.
+    pub(super) fn rename_consequence(&self, name: &Arc<str>) -> Option<String> {
+        let readers = self.views_reading(name);
+        (!readers.is_empty()).then(|| {
+            format!(
+                "These views still read the name {name}, and do not follow the renamed view: {}. They fail or are outdated until \
+                 a view has that name again.",
+                readers.join(", ")
+            )
+        })
+    }
+
+    fn views_reading(&self, name: &Arc<str>) -> Vec<&str> {
+        let plain =
+            self.catalog.plain_views().filter(|view| view.reads.contains(name)).map(|view| &*view.name);
+        let materialized = self.queries.values().filter(|started| started.reads_plain_view(name));
+        plain.chain(materialized.map(|started| &*started.query.sink.name)).collect()
+    }
+
+    fn check_no_cycle_through(&self, new: &PlainView) -> Result<(), AnalysisError> {
         let name = &new.name;
         let behind = self.catalog.plain_views_behind(new.reads.iter().map(|read| &**read));
         let sources = behind.iter().flat_map(|view| &view.reads).chain(&new.reads);
@@ -78,13 +129,7 @@ impl Session {
                 "{name} cannot read itself, directly or through another view"
             )));
         }
-        if old.dialect != new.dialect {
-            let own = old.dialect.name();
-            return Err(AnalysisError::new(format!(
-                "Cannot replace view {name}, which has the {own} dialect; SET 'tidemill.dialect' = '{own}', or drop the view first."
-            )));
-        }
-        check_columns(old, new)
+        Ok(())
     }
 
     pub(super) fn drop_plain_view(&mut self, name: &Arc<str>, if_exists: bool) -> Result<(), AnalysisError> {
@@ -110,10 +155,7 @@ impl Session {
 
     /// Rejects the removal of something that a plain view reads, or that a materialized view has inlined.
     pub(super) fn check_no_view_reads(&self, name: &Arc<str>) -> Result<(), AnalysisError> {
-        let plain =
-            self.catalog.plain_views().filter(|view| view.reads.contains(name)).map(|view| &*view.name);
-        let materialized = self.queries.values().filter(|started| started.reads_plain_view(name));
-        let readers: Vec<&str> = plain.chain(materialized.map(|started| &*started.query.sink.name)).collect();
+        let readers = self.views_reading(name);
         if readers.is_empty() {
             return Ok(());
         }

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
+use tidemill_sql_core::Dialect;
 use tidemill_sql_ksql::analyzer::PersistentQuery;
 use tidemill_sql_ksql::ast::{CreateView, Statement};
 use tidemill_sql_ksql::catalog::Source;
@@ -79,6 +80,14 @@ impl Session {
 
     pub(crate) fn query_settings(&self) -> QuerySettings {
         QuerySettings::of(self.properties())
+    }
+
+    /// Returns the settings of the statements that have the `postgres` dialect in any session.
+    pub(crate) fn query_settings_for_postgres(&self) -> QuerySettings {
+        QuerySettings {
+            dialect: Dialect::Postgres,
+            time_zone: self.properties().get(Dialect::TIME_ZONE).cloned(),
+        }
     }
 
     /// Returns the settings that a view was created with. A refresh keeps them.

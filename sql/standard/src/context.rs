@@ -13,7 +13,8 @@ use datafusion::logical_expr::{Expr, LogicalPlan, Projection, Sort, SortExpr};
 use datafusion::prelude::{SQLOptions, SessionConfig, SessionContext};
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast;
-use tidemill_sql_core::schema::is_pseudo;
+use tidemill_sql_core::schema::{SqlType, is_pseudo};
+use tidemill_sql_core::value::Row;
 use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::catalog::Catalog;
 
@@ -73,6 +74,8 @@ pub struct PlannedQuery {
     pub(crate) order: Vec<SortExpr>,
     /// Whether a batch query must run as a `RowProgram`.
     pub(crate) needs_operators: bool,
+    /// The given or inferred type of each parameter.
+    pub(crate) parameter_types: Vec<Option<SqlType>>,
 }
 
 impl PlannedQuery {
@@ -91,13 +94,25 @@ impl PlannedQuery {
     }
 }
 
-/// Plans a query whose sources are registered. `now` is the start of a batch query, in microseconds.
+/// Computes the rows of a plan, which have these types. The flag says whether it must run as a `RowProgram`.
+pub(crate) type Evaluator<'a> = &'a dyn Fn(LogicalPlan, &[SqlType], bool) -> Result<Vec<Row>>;
+
+/// The means that a batch query has and a view lacks.
+#[derive(Clone, Copy, Default)]
+pub struct BatchScope<'a> {
+    /// The start of the query, in microseconds.
+    pub now: i64,
+    /// Absent if only the types of the query are wanted.
+    pub evaluate: Option<Evaluator<'a>>,
+}
+
+/// Plans a query whose sources are registered.
 pub async fn plan_query(
     context: &SessionContext,
     query: StandardQuery,
     catalog: &Catalog,
     resources: &QueryResources,
-    now: Option<i64>,
+    batch: Option<BatchScope<'_>>,
 ) -> Result<PlannedQuery> {
     if query.settings.dialect.is_ksqldb() {
         let plan = ksqldb_plan(context, query, catalog, resources).await?;
@@ -108,6 +123,7 @@ pub async fn plan_query(
             outputs: Vec::new(),
             order: Vec::new(),
             needs_operators: false,
+            parameter_types: Vec::new(),
         });
     }
     let mut tables = HashMap::new();
@@ -125,7 +141,8 @@ pub async fn plan_query(
         templates: TemplatePlanner::new(&state, query.templates.clone(), resources.clone()),
         user_functions: &user_functions,
         resources,
-        now,
+        now: batch.map(|batch| batch.now),
+        evaluate: batch.and_then(|batch| batch.evaluate),
     };
     let Statement::Statement(statement) = &query.statement else { return internal_err!("not a query") };
     let ast::Statement::Query(syntax) = &**statement else { return internal_err!("not a query") };

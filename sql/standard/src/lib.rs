@@ -21,7 +21,9 @@
 //!   own and `released_results` keeps their results, through a `wrapped_function`. `checked_sum` detects overflow.
 //!   `time_windows` (with `window_syntax`) and `user_functions` add more.
 //! * `postgres` plans the queries of the `postgres` dialect. The passes and functions above are those of the `ksqldb` dialect.
+//!   `bindings` has their parameters, and `system_functions` the functions of a client's connection.
 //!   `differences` finds the constructs whose meaning depends on the dialect.
+//! * `data_change` reduces `INSERT`, `UPDATE` and `DELETE` to such queries.
 //! * `row_program` is the interface through which its batch queries run their subqueries.
 //! * Planning: `context` sets up DataFusion, also for materialized views, and `set_operations` and `intervals` correct its plans.
 //!   `inlined_size` and `expression_growth` reject a query that would grow too much while it is planned.
@@ -34,11 +36,13 @@
     reason = "`QueryError` holds the errors of Streams, and a query returns at most one"
 )]
 
+mod bindings;
 mod bounded;
 mod checked_negation;
 mod checked_sum;
 mod columns;
 mod context;
+mod data_change;
 mod differences;
 mod expression_growth;
 mod expression_rewrite;
@@ -67,6 +71,7 @@ mod sort_columns;
 mod source_table;
 mod statement;
 mod syntax_pass;
+mod system_functions;
 mod table_state;
 mod temporal_syntax;
 mod time_windows;
@@ -75,21 +80,25 @@ mod user_functions;
 mod window_syntax;
 mod wrapped_function;
 
+pub use bindings::{AssignedColumn, Bindings, Parameter};
 pub use columns::{array, arrow_type, conform, sql_type, values_as};
-pub use context::{PlannedQuery, check_unique, plan_query, session_context};
+pub use context::{BatchScope, PlannedQuery, check_unique, plan_query, session_context};
+pub use data_change::{ChangeKind, Conflict, DataChange, EXCLUDED_ROWS, RETURNED_ROWS, default_values};
 pub use differences::differing_constructs;
 pub use intervals::INTERVAL_LENGTH;
 pub use ksql_aggregates::needs_order;
 pub use planning_budget::PlanningBudget;
 pub use postgres::{NUMERIC_SUM, PostgresFunction};
-pub use query::{BatchEngine, BatchLimits, ProgramPlanner, Requester};
+pub use query::{BatchEngine, BatchLimits, BatchResult, Description, ProgramPlanner, Requester};
 pub use reader::{Offsets, Ranges, SourceReader};
 pub use row_program::{Checkpoint, ProgramInput, RowProgram};
 pub use shared::{QueryResources, RowFunction, Template, with_first_failure};
 pub use source_table::{schema as source_schema, source_columns};
 pub use statement::{ParseError, QuerySettings, StandardQuery};
+pub use system_functions::SystemFunction;
 pub use table_state::values as row_values;
 pub use temporal_syntax::CURRENT_ROWS;
+pub use tidemill_sql_postgres::{assigned, widened};
 pub use time_windows::{SESSION_END, SESSION_START, WINDOW_START, WINDOW_STARTS, interval_ms};
 pub use user_functions::UserFunction;
 pub use user_functions::UserFunctions;

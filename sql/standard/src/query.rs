@@ -7,7 +7,9 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 
 use datafusion::arrow::array::RecordBatch;
+use datafusion::catalog::TableProvider;
 use datafusion::common::{SchemaError, TableReference, exec_err};
+use datafusion::datasource::empty::EmptyTable;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
@@ -18,9 +20,9 @@ use datafusion::physical_plan::execute_stream;
 use datafusion::prelude::SessionContext;
 use futures_util::StreamExt;
 use tidemill_sql_core::schema::{ROWOFFSET, SqlType};
-use tidemill_sql_core::value::memory_bytes;
+use tidemill_sql_core::value::{Row, memory_bytes};
 use tidemill_sql_ksql::analyzer::SelectedColumn;
-use tidemill_sql_ksql::catalog::Catalog;
+use tidemill_sql_ksql::catalog::{Catalog, Source};
 use tidemill_sql_ksql::engine::{AnswerRow, QueryError, Tally};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -28,12 +30,12 @@ use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::columns::rows;
-use super::context::{check_unique, plan_query, session_context};
+use super::context::{BatchScope, check_unique, plan_query, session_context};
 use super::planning_budget::PlanningBudget;
 use super::reader::SourceReader;
 use super::row_program::{self, RowProgram};
 use super::shared::QueryResources;
-use super::source_table::SourceTable;
+use super::source_table::{SourceTable, schema, source_columns};
 use super::statement::StandardQuery;
 use super::user_functions::UserFunctions;
 
@@ -87,6 +89,14 @@ pub struct BatchResult {
     pub rows: mpsc::Receiver<AnswerRow>,
 }
 
+/// The types of a prepared statement.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Description {
+    pub columns: Vec<SelectedColumn>,
+    /// `None` for a parameter that the query does not convert. The columns assume that it is text.
+    pub parameters: Vec<Option<SqlType>>,
+}
+
 /// A query that has produced its first record batch.
 struct StartedExecution {
     columns: Vec<SelectedColumn>,
@@ -126,6 +136,40 @@ impl BatchEngine {
         read.ok().filter(|_| Instant::now() <= deadline).ok_or_else(|| self.limits.exceeded())?
     }
 
+    /// Finds the types of a query's columns, and of the parameters that have none.
+    ///
+    /// # Errors
+    /// [`QueryError`] if the query is invalid.
+    pub fn describe(
+        &self,
+        mut query: StandardQuery,
+        catalog: &Catalog,
+        functions: &UserFunctions,
+    ) -> Result<Description, QueryError> {
+        let explain = |error: DataFusionError| self.limits.explain(&error);
+        let resources = QueryResources::new(Arc::clone(&self.environment.memory_pool), Arc::default());
+        let context =
+            session_context(Arc::clone(&self.environment), &resources, functions, None).map_err(explain)?;
+        register_sources(&query, catalog, &context, &|source| {
+            Ok(Arc::new(EmptyTable::new(schema(&source_columns(source, &query)))))
+        })?;
+        query.bindings.is_description = true;
+        let plan = |query: &StandardQuery| {
+            let planned =
+                plan_query(&context, query.clone(), catalog, &resources, Some(BatchScope::default()));
+            self.threads.block_on(planned).map_err(explain)
+        };
+        let mut planned = plan(&query)?;
+        let parameters = planned.parameter_types.clone();
+        if query.bindings.parameters.iter().any(|parameter| parameter.kind.is_none()) {
+            for (parameter, kind) in query.bindings.parameters.iter_mut().zip(planned.parameter_types) {
+                parameter.kind = Some(kind.unwrap_or(SqlType::String));
+            }
+            planned = plan(&query)?;
+        }
+        Ok(Description { columns: planned.columns, parameters })
+    }
+
     /// Starts a query. It blocks, so it must not be called from an async runtime thread.
     ///
     /// # Errors
@@ -145,7 +189,9 @@ impl BatchEngine {
                 .map_err(|error| limits.explain(&error))?;
         context.state_ref().write().config_mut().options_mut().optimizer.enable_round_robin_repartition =
             !query.is_ordered;
-        register_sources(&query, catalog, &context, reader)?;
+        register_sources(&query, catalog, &context, &|source| {
+            Ok(Arc::new(SourceTable::new(source, &query, reader)?))
+        })?;
         let deadline = Instant::now() + limits.timeout;
         let plan_program = &*requester.plan_program;
         let start = QueryStart {
@@ -187,7 +233,7 @@ fn register_sources(
     query: &StandardQuery,
     catalog: &Catalog,
     context: &SessionContext,
-    reader: &Arc<dyn SourceReader>,
+    provider: &dyn Fn(&Arc<Source>) -> Result<Arc<dyn TableProvider>, QueryError>,
 ) -> Result<(), QueryError> {
     let failed = |error: DataFusionError| QueryError::DataFusion { message: error.message().into_owned() };
     for name in &query.sources {
@@ -199,8 +245,7 @@ fn register_sources(
             // The binder reports it, with its position.
             None => continue,
         };
-        let table = SourceTable::new(source, query, reader)?;
-        context.register_table(TableReference::bare(name.as_str()), Arc::new(table)).map_err(failed)?;
+        context.register_table(TableReference::bare(name.as_str()), provider(source)?).map_err(failed)?;
     }
     Ok(())
 }
@@ -217,7 +262,11 @@ impl QueryStart<'_> {
         let needs_unique_names = query.settings.dialect.is_ksqldb();
         let now =
             SystemTime::UNIX_EPOCH.elapsed().ok().and_then(|elapsed| elapsed.as_micros().try_into().ok());
-        let mut planned = plan_query(self.context, query, self.catalog, self.resources, now).await?;
+        let evaluate = |plan, kinds: &[SqlType], needs_operators| {
+            block_in_place(|| Handle::current().block_on(self.all_rows(plan, kinds, needs_operators)))
+        };
+        let scope = BatchScope { now: now.unwrap_or_default(), evaluate: Some(&evaluate) };
+        let mut planned = plan_query(self.context, query, self.catalog, self.resources, Some(scope)).await?;
         let columns = planned.columns.clone();
         if needs_unique_names {
             check_unique(&columns)?;
@@ -225,13 +274,30 @@ impl QueryStart<'_> {
         if planned.needs_operators {
             planned.plan = self.evaluated(&planned.plan).await?;
         }
-        let plan = planned.into_plan()?;
+        let mut rest = self.started(planned.into_plan()?).await?;
+        let first = rest.next().await.transpose()?;
+        Ok(StartedExecution { columns, first, rest })
+    }
+
+    async fn started(&self, plan: LogicalPlan) -> Result<SendableRecordBatchStream> {
         let state = self.context.state();
         let optimized = self.budget.optimize(plan, &state)?;
         let physical = state.query_planner().create_physical_plan(&optimized, &state).await?;
-        let mut rest = execute_stream(physical, state.task_ctx())?;
-        let first = rest.next().await.transpose()?;
-        Ok(StartedExecution { columns, first, rest })
+        execute_stream(physical, state.task_ctx())
+    }
+
+    /// Computes one step of a recursive query.
+    async fn all_rows(
+        &self,
+        plan: LogicalPlan,
+        kinds: &[SqlType],
+        needs_operators: bool,
+    ) -> Result<Vec<Row>> {
+        let plan = if needs_operators { self.evaluated(&plan).await? } else { plan };
+        let memory = MemoryConsumer::new("recursion").register(&self.resources.pool);
+        let rows =
+            timeout_at(self.deadline, row_program::collect(self.started(plan).await?, kinds, &memory)).await;
+        rows.or_else(|_| exec_err!("the query has ended"))?
     }
 
     /// Returns a plan that holds the result of `plan`.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use datafusion::catalog::MemTable;
 use datafusion::common::{Result, TableReference};
 use datafusion::datasource::provider_as_source;
+use datafusion::execution::SendableRecordBatchStream;
 use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, UNNAMED_TABLE, ident};
 use datafusion::prelude::SessionContext;
@@ -42,11 +43,20 @@ pub(super) async fn read(
 ) -> Result<Vec<Row>> {
     let table = context.table(TableReference::bare(&*input.source)).await?;
     let kinds: Vec<SqlType> = input.columns.iter().map(|column| column.kind.clone()).collect();
-    let mut batches =
+    let batches =
         table.select(input.columns.iter().map(|column| ident(&*column.name)))?.execute_stream().await?;
+    collect(batches, &kinds, memory).await
+}
+
+/// Returns all rows of a running plan.
+pub(super) async fn collect(
+    mut batches: SendableRecordBatchStream,
+    kinds: &[SqlType],
+    memory: &MemoryReservation,
+) -> Result<Vec<Row>> {
     let mut all = Vec::new();
     while let Some(next) = batches.next().await {
-        let next = rows(&next?, &kinds)?;
+        let next = rows(&next?, kinds)?;
         memory.try_grow(next.iter().map(|row| memory_bytes(row)).sum())?;
         all.extend(next);
     }

@@ -54,6 +54,12 @@ pub fn source_columns(source: &Source, query: &StandardQuery) -> Vec<Column> {
             source.column_order.iter().position(|declared| declared == name).unwrap_or(usize::MAX)
         });
     }
+    // `UPDATE` and `DELETE` need the generated key, which the binder omits from `*`.
+    if source.is_owned() && !query.settings.dialect.is_ksqldb() {
+        visible.extend(
+            source.schema.key().map(|key| Arc::clone(&key.name)).filter(|name| source.is_hidden(name)),
+        );
+    }
     visible
         .into_iter()
         .chain(provenance.map(|name| name.as_str().into()))

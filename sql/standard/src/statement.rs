@@ -16,11 +16,12 @@ use tidemill_sql_core::Dialect;
 use tidemill_sql_core::schema::is_pseudo;
 use tidemill_sql_ksql::catalog::{Catalog, PlainView};
 
+use super::bindings::Bindings;
 use super::inlined_size::InlinedSize;
 use super::ksql_aggregates::needs_order;
 use super::ksql_syntax::KsqlSyntax;
 use super::pitfalls::Pitfalls;
-use super::postgres::{Grammar, UnicodeTables, with_postgres_tokens};
+use super::postgres::{Grammar, TableNames, with_postgres_tokens};
 use super::postgres_syntax::PostgresSyntax;
 use super::shared::{TemplateTable, Templates, with_templates};
 use super::size_check::SizeCheck;
@@ -44,6 +45,7 @@ pub struct StandardQuery {
     /// Whether it calls an aggregate that needs its rows in source order.
     pub(super) is_ordered: bool,
     pub settings: QuerySettings,
+    pub bindings: Bindings,
 }
 
 /// The settings of a session that decide what a query means. A view keeps them.
@@ -105,16 +107,31 @@ impl StandardQuery {
     /// # Errors
     /// [`ParseError`] also if such a view has another dialect.
     pub fn read_in(text: &str, settings: QuerySettings, catalog: &Catalog) -> Result<Self, ParseError> {
-        let query = Self::read(text, settings)?;
+        Self::of_tokens_in(tokenized(text, settings.dialect)?, settings, catalog)
+    }
+
+    pub(super) fn of_tokens_in(
+        tokens: Vec<TokenWithSpan>,
+        settings: QuerySettings,
+        catalog: &Catalog,
+    ) -> Result<Self, ParseError> {
+        let query = Self::of_tokens(&tokens, settings)?;
         let plain_views = catalog.plain_views_behind(query.sources.iter().map(String::as_str));
         if plain_views.is_empty() {
             return Ok(query);
         }
         let dialect = query.settings.dialect;
-        let tokens = super::plain_views::with_views(tokenized(text, dialect)?, &plain_views, dialect)?;
+        let tokens = super::plain_views::with_views(tokens, &plain_views, dialect)?;
         let mut query = Self::of_tokens(&tokens, query.settings)?;
         query.sources.retain(|name| catalog.plain_view(name).is_none());
         Ok(Self { plain_views, ..query })
+    }
+
+    /// Returns whether the whole query is this list.
+    pub(crate) fn is_values(&self, values: &ast::Values) -> bool {
+        let Statement::Statement(statement) = &self.statement else { return false };
+        let ast::Statement::Query(query) = &**statement else { return false };
+        matches!(&*query.body, ast::SetExpr::Values(own) if std::ptr::eq(own, values))
     }
 
     fn of_tokens(tokens: &[TokenWithSpan], settings: QuerySettings) -> Result<Self, ParseError> {
@@ -152,7 +169,7 @@ impl StandardQuery {
             apply(pass, &mut query).map_err(ParseError::Invalid)?;
         }
         if !dialect.is_ksqldb() {
-            apply(&mut UnicodeTables, &mut query).map_err(ParseError::Invalid)?;
+            apply(&mut TableNames, &mut query).map_err(ParseError::Invalid)?;
         }
         // DataFusion lists the functions in `FROM` too, which only the `postgres` dialect has.
         let tables = (!dialect.is_ksqldb()).then(|| table_names(&mut query));
@@ -165,7 +182,16 @@ impl StandardQuery {
             let mut seen = BTreeSet::new();
             sources.retain(|name| tables.contains(name) && seen.insert(name.clone()));
         }
-        Ok(Self { statement, templates, sources, plain_views: Vec::new(), provenance, is_ordered, settings })
+        Ok(Self {
+            statement,
+            templates,
+            sources,
+            plain_views: Vec::new(),
+            provenance,
+            is_ordered,
+            settings,
+            bindings: Bindings::default(),
+        })
     }
 }
 
@@ -174,10 +200,16 @@ fn grammar(dialect: Dialect) -> &'static dyn ParserDialect {
 }
 
 /// Returns the tokens of a text without its white space.
-pub(super) fn tokenized(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan>, ParseError> {
+pub(super) fn all_tokens(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan>, ParseError> {
     let mut tokens =
         Tokenizer::new(grammar(dialect), text).tokenize_with_location().map_err(ParseError::syntax)?;
     tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
+    Ok(tokens)
+}
+
+/// As [`all_tokens`], for a text that is parsed as one tree.
+pub(super) fn tokenized(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan>, ParseError> {
+    let tokens = all_tokens(text, dialect)?;
     if tokens.len() > MAX_TOKENS {
         return Err(ParseError::Invalid(format!("the query has more than {MAX_TOKENS} tokens")));
     }

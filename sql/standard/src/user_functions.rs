@@ -20,6 +20,7 @@ use tidemill_sql_core::value::{SqlValue, Value, memory_bytes};
 use tidemill_sql_ksql::engine::{SqlError, Tally};
 
 use super::columns::{array, arrow_type, values_as};
+use super::system_functions::SystemFunction;
 
 type Body = dyn Fn(&[Vec<SqlValue>]) -> Result<SqlValue, String> + Send + Sync;
 
@@ -104,19 +105,33 @@ impl PartialEq for UserFunction {
 
 /// The functions of a server.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct UserFunctions(Arc<Vec<UserFunction>>);
+pub struct UserFunctions {
+    registered: Arc<Vec<UserFunction>>,
+    /// Those of the request that is being planned.
+    system: Arc<[SystemFunction]>,
+}
 
 impl UserFunctions {
     pub fn add(&mut self, function: UserFunction) {
-        Arc::make_mut(&mut self.0).push(function);
+        Arc::make_mut(&mut self.registered).push(function);
+    }
+
+    #[must_use]
+    pub fn with_system(&self, system: Arc<[SystemFunction]>) -> Self {
+        Self { registered: Arc::clone(&self.registered), system }
+    }
+
+    pub(super) fn system(&self, name: &str) -> Option<&SystemFunction> {
+        self.system.iter().find(|function| function.name == name)
     }
 
     pub(super) fn has(&self, name: &str) -> bool {
-        self.0.iter().any(|function| function.name == name)
+        self.registered.iter().any(|function| function.name == name)
     }
 
     pub(super) fn register(&self, context: &SessionContext, tally: &Arc<Tally>) {
-        for function in self.0.iter() {
+        self.system.iter().for_each(|function| context.register_udf(function.to_udf()));
+        for function in self.registered.iter() {
             let signature =
                 Signature::exact(function.parameters.iter().map(arrow_type).collect(), Volatility::Immutable);
             let adapter =

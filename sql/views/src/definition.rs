@@ -297,5 +297,6 @@ fn table(
         timestamp: None,
         is_read_only: true,
         column_order: Vec::new(),
+        rules: None,
     })
 }

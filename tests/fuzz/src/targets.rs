@@ -1,6 +1,8 @@
 //! The list of fuzz targets.
 
-use crate::{batch, expansions, jaas, json_rows, messages, pgoutput, properties, sasl, schemas, sql};
+use crate::{
+    batch, expansions, jaas, json_rows, messages, pgoutput, properties, row_files, sasl, schemas, sql,
+};
 
 /// A parser of untrusted input.
 pub struct Target {
@@ -13,7 +15,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 12] = [
+pub const TARGETS: [Target; 15] = [
     Target { name: "request", check: messages::check_request, seeds: messages::request_seeds },
     Target { name: "response", check: messages::check_response, seeds: messages::response_seeds },
     Target { name: "batch", check: batch::check, seeds: batch::seeds },
@@ -26,4 +28,11 @@ pub const TARGETS: [Target; 12] = [
     Target { name: "schemas", check: schemas::check, seeds: schemas::seeds },
     Target { name: "sql-planning", check: expansions::check_query, seeds: expansions::query_seeds },
     Target { name: "schema-limits", check: expansions::check_schema, seeds: expansions::schema_seeds },
+    Target {
+        name: "postgres-messages",
+        check: tidemill_sql::fuzzing::check_postgres_message,
+        seeds: row_files::message_seeds,
+    },
+    Target { name: "copy", check: tidemill_sql_files::fuzzing::check_copy, seeds: row_files::file_seeds },
+    Target { name: "load", check: tidemill_sql_files::fuzzing::check_load, seeds: row_files::file_seeds },
 ];

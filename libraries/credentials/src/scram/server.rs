@@ -33,14 +33,29 @@ impl ScramRequest {
     /// # Errors
     /// [`SaslError`] if it is malformed, or asks to act as another user or with a delegation token.
     pub fn parse(message: &[u8]) -> Result<Self, SaslError> {
+        Self::parse_with(None, message)
+    }
+
+    /// Parses the message of a protocol that has named the user before. As in Postgres, the name in the message is ignored.
+    ///
+    /// # Errors
+    /// As [`parse`](Self::parse).
+    pub fn parse_for(user: &str, message: &[u8]) -> Result<Self, SaslError> {
+        Self::parse_with(Some(user), message)
+    }
+
+    fn parse_with(known_user: Option<&str>, message: &[u8]) -> Result<Self, SaslError> {
         let text = str::from_utf8(message).map_err(|_| SaslError::Malformed)?;
         let (authorization_id, bare) = split_gs2_header(text)?;
         let mut attributes = bare.split(',');
         let mut next = |name: &str| {
             let value = attributes.next().and_then(|text| text.strip_prefix(name));
-            value.filter(|value| !value.is_empty()).ok_or(SaslError::Malformed)
+            value
+                .filter(|value| !value.is_empty() || (name == "n=" && known_user.is_some()))
+                .ok_or(SaslError::Malformed)
         };
-        let user = unescape_name(next("n=")?)?;
+        let named_user = next("n=")?;
+        let user = known_user.map_or_else(|| unescape_name(named_user), |user| Ok(user.to_owned()))?;
         let nonce = next("r=")?.to_owned();
         if attributes.any(|extension| extension == "tokenauth=true") {
             return Err(SaslError::DelegationToken);

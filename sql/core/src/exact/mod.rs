@@ -2,9 +2,11 @@
 //!
 //! `numeric`, `interval` (with `interval_input`), `timestamp` (with `time_input` and `time_zone`) and `jsonb` implement
 //! one type each. `text` (with `array_text` and `opaque`) selects their input and output functions by type, and `conversion`
-//! converts values for ksqlDB's functions and for topics. The rules are those of chapter 8 of the Postgres 15 manual.
+//! converts values for ksqlDB's functions and for topics. `binary` and `type_oids` serve the wire protocol.
+//! The rules are those of chapter 8 of the Postgres 15 manual.
 
 mod array_text;
+pub mod binary;
 mod conversion;
 mod error;
 mod interval;
@@ -16,6 +18,7 @@ mod text;
 mod time_input;
 mod time_zone;
 pub mod timestamp;
+pub mod type_oids;
 
 pub(crate) use conversion::shortest_double;
 pub use conversion::{in_ksqldb, iso_text, map_exact, row_in_ksqldb};

@@ -55,6 +55,11 @@ impl TimeZone {
         Self::fixed(if offset.starts_with('-') { west } else { -west }).filter(|_| fields.next().is_none())
     }
 
+    /// Returns the name as the IANA database spells it, if the zone is from there.
+    pub fn iana_name(&self) -> Option<&str> {
+        self.0.iana_name()
+    }
+
     /// Returns an instant that has the same offsets as `micros`.
     fn equivalent(micros: i64) -> Timestamp {
         let seconds = micros.div_euclid(SECOND);

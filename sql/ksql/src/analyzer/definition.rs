@@ -30,7 +30,7 @@ pub fn define(
     if is_table && schema.key().next().is_none() {
         let has_change_events =
             formats_of(&with, defaults).is_ok_and(|[_, value]| debezium::is_format(&value.name));
-        if !has_change_events || !statement.is_read_only {
+        if statement.rules.is_none() && !(has_change_events && statement.is_read_only) {
             let hint = if has_change_events {
                 " A captured table without a key needs CREATE SOURCE TABLE."
             } else {
@@ -49,7 +49,9 @@ pub fn define(
     }
     let [key, value] = formats_of(&with, defaults)?;
     let key = key_format(key, &schema, window);
-    let value = with.value_format(value, &schema, defaults.wraps_single)?;
+    // A row whose only value is NULL must not become a tombstone.
+    let wraps_single = defaults.wraps_single.filter(|_| statement.rules.is_none());
+    let value = with.value_format(value, &schema, wraps_single)?;
     check_formats(&schema, &key, &value, &with)?;
     let timestamp = with.timestamp(&schema)?;
     let declared = || statement.columns.iter().map(|column| &column.name);
@@ -57,6 +59,7 @@ pub fn define(
     Ok(Source {
         column_order: declared().filter(|_| is_reordered).cloned().collect(),
         origin: statement.origin,
+        rules: statement.rules.clone(),
         logical_types: with.column_types(&schema, &value)?,
         name: statement.name.clone(),
         kind: statement.kind,
@@ -108,6 +111,11 @@ fn check_replaced(statement: &CreateSource, catalog: &Catalog) -> Result<(), Ana
             kind_name(existing.kind)
         );
         return Err(AnalysisError::at(statement.span, message));
+    }
+    if statement.or_replace && existing.is_some_and(|existing| existing.is_owned()) {
+        return Err(AnalysisError::new(format!(
+            "Cannot replace table '{name}', which owns its topic; drop it first."
+        )));
     }
     let is_read_only = statement.is_read_only || existing.is_some_and(|existing| existing.is_read_only);
     if statement.or_replace && is_read_only {

@@ -164,5 +164,6 @@ pub(super) fn new_sink(
         timestamp: with.timestamp(&plan.schema)?,
         is_read_only: false,
         column_order: Vec::new(),
+        rules: None,
     })
 }

@@ -22,5 +22,5 @@ pub(crate) use query::{AliasedSource, JoinWithin, JoinedSource, WindowClause, Wi
 pub use query::{Emit, JoinKind, Query, SelectItem};
 pub use statement::{
     AssertSchema, AssertTopic, ColumnConstraint, ColumnDefinition, CreateSource, CreateSourceAs, CreateView,
-    InsertValues, Pause, PrintTopic, Properties, Shown, SourceKind, Statement, TableOrigin,
+    InsertValues, Pause, PrintTopic, Properties, Shown, SourceKind, Statement, TableOrigin, TableRules,
 };

@@ -117,11 +117,30 @@ impl fmt::Display for CreateSource {
         let source = if self.is_read_only { "SOURCE " } else { "" };
         let head = head(self.or_replace, source, self.kind, self.if_not_exists);
         write!(formatter, "{head}{}", name(&self.name))?;
+        if let Some(rules) = &self.rules {
+            return write!(formatter, " ({});", owned_columns(&self.columns, rules));
+        }
         if !self.columns.is_empty() {
             write!(formatter, " ({})", join(&self.columns, ", ", ColumnDefinition::to_string))?;
         }
         write!(formatter, "{};", with(&self.properties))
     }
+}
+
+/// Returns the columns and constraints of a table that SQL owns.
+fn owned_columns(columns: &[ColumnDefinition], rules: &super::TableRules) -> String {
+    let column = |column: &ColumnDefinition| {
+        let default =
+            rules.defaults.get(&column.name).map(|text| format!(" DEFAULT {text}")).unwrap_or_default();
+        let required = if rules.required.contains(&column.name) { " NOT NULL" } else { "" };
+        format!("{} {}{default}{required}", name(&column.name), column.kind.text(name))
+    };
+    let keys: Vec<&ColumnDefinition> = columns.iter().filter(|column| column.constraint.is_some()).collect();
+    let mut text = join(columns, ", ", column);
+    if !keys.is_empty() {
+        text += &format!(", PRIMARY KEY ({})", join(&keys, ", ", |key| name(&key.name)));
+    }
+    text
 }
 
 impl fmt::Display for CreateSourceAs {

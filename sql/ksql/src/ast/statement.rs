@@ -1,5 +1,6 @@
 //! Syntax tree of SQL statements.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,6 +30,10 @@ pub enum Statement {
     /// `CREATE VIEW`, which has no properties.
     CreatePlainView(CreateView),
     /// `DROP VIEW`
+    RenamePlainView {
+        name: Arc<str>,
+        new_name: Arc<str>,
+    },
     DropPlainView {
         name: Arc<str>,
         if_exists: bool,
@@ -148,9 +153,20 @@ pub struct CreateSource {
     pub columns: Vec<ColumnDefinition>,
     pub properties: Properties,
     pub origin: TableOrigin,
+    /// Present if the statement has no `WITH` clause, so that SQL owns the table and its topic.
+    pub rules: Option<Arc<TableRules>>,
 }
 
-/// What the server has found out about a table of change events. It is stored beside the statement.
+/// The constraints of a table that SQL owns, other than its primary key.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TableRules {
+    /// The columns with `NOT NULL`.
+    pub required: BTreeSet<Arc<str>>,
+    /// The text of each `DEFAULT`, by column.
+    pub defaults: BTreeMap<Arc<str>, Arc<str>>,
+}
+
+/// The facts that the server has found about a table of change events. It is stored beside the statement.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TableOrigin {

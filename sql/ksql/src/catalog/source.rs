@@ -8,10 +8,10 @@ use tidemill_connect_api::LogicalType;
 use tidemill_registry_client::{RegistryClient, Side};
 use tidemill_sql_core::formats::{FormatInfo, Wrapping, debezium, registered};
 use tidemill_sql_core::schema::Schema;
-use tidemill_sql_core::schema::{Column, ExactType, ROW_KEY, SqlType, VIEW_KEY};
+use tidemill_sql_core::schema::{Column, ExactType, Namespace, ROW_KEY, SqlType, VIEW_KEY};
 
 use crate::ast::SourceKind;
-use crate::ast::TableOrigin;
+use crate::ast::{TableOrigin, TableRules};
 
 /// A stream or table.
 #[derive(Debug, Clone, PartialEq)]
@@ -28,6 +28,8 @@ pub struct Source {
     pub origin: TableOrigin,
     /// The declared order of the columns, if it does not start with the key as `schema` does. Otherwise empty.
     pub column_order: Vec<Arc<str>>,
+    /// Present if SQL owns the table and its topic.
+    pub rules: Option<Arc<TableRules>>,
 }
 
 /// The topic of a stream or table.
@@ -101,6 +103,59 @@ pub struct TimestampColumn {
 }
 
 impl Source {
+    /// Describes rows that one batch query gets from the server, such as those of `pg_class`.
+    pub fn in_memory(name: &str, columns: Vec<Column>) -> Self {
+        let info = FormatInfo::new("NONE");
+        let key = KeyFormat { info: info.clone(), wrapping: None, window: None };
+        Self {
+            name: name.into(),
+            kind: SourceKind::Table,
+            schema: Schema { columns },
+            topic: Topic { name: "".into(), key, value: ValueFormat { info, wrapping: None } },
+            timestamp: None,
+            is_read_only: true,
+            logical_types: BTreeMap::new(),
+            origin: TableOrigin::default(),
+            column_order: Vec::new(),
+            rules: None,
+        }
+    }
+
+    /// Returns whether only SQL writes the table, in transactions.
+    pub fn is_owned(&self) -> bool {
+        self.rules.is_some()
+    }
+
+    /// Returns whether its topic can have the records of aborted transactions, which no reader must see.
+    pub fn has_transactions(&self) -> bool {
+        self.is_view() || self.is_owned()
+    }
+
+    /// Returns whether a column cannot be NULL.
+    pub fn requires(&self, column: &Column) -> bool {
+        let is_table_key = self.kind == SourceKind::Table && column.namespace == Namespace::Key;
+        is_table_key || self.rules.as_ref().is_some_and(|rules| rules.required.contains(&column.name))
+    }
+
+    /// Returns the text of a column's `DEFAULT`.
+    pub fn default_of(&self, column: &str) -> Option<&str> {
+        self.rules.as_ref()?.defaults.get(column).map(|text| &**text)
+    }
+
+    /// Returns the columns in their declared order, without a generated key.
+    pub fn declared_columns(&self) -> Vec<&Column> {
+        let mut columns: Vec<&Column> =
+            self.schema.columns.iter().filter(|column| !self.is_hidden(&column.name)).collect();
+        columns.sort_by_key(|column| {
+            self.column_order.iter().position(|name| *name == column.name).unwrap_or(usize::MAX)
+        });
+        columns
+    }
+
+    pub fn is_in_memory(&self) -> bool {
+        self.topic.name.is_empty()
+    }
+
     pub fn has_exact_types(&self) -> bool {
         self.schema.columns.iter().any(|column| column.kind.has_exact_type())
     }
@@ -144,7 +199,8 @@ impl Source {
 
     /// Returns whether a column is a generated key, which `*` omits.
     pub fn is_hidden(&self, column: &str) -> bool {
-        (column == VIEW_KEY && self.is_view()) || (column == ROW_KEY && self.is_keyless())
+        (column == VIEW_KEY && self.is_view())
+            || (column == ROW_KEY && (self.is_keyless() || self.is_owned()))
     }
 
     /// Returns whether both have the same keys, byte for byte.
@@ -178,7 +234,7 @@ impl Source {
     /// Returns whether it is a table whose keys can move to other partitions. A preset connector keeps them in place, and
     /// the rows of a keyless table are counted across partitions.
     pub fn may_move_keys(&self) -> bool {
-        self.kind == SourceKind::Table && !self.origin.is_preset && !self.is_keyless()
+        self.kind == SourceKind::Table && !self.origin.is_preset && !self.is_keyless() && !self.is_owned()
     }
 
     /// Returns whether it is a table whose keys move to other partitions if their schema changes.

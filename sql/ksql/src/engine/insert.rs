@@ -8,12 +8,10 @@ use std::sync::Arc;
 use tidemill_sql_core::formats;
 use tidemill_sql_core::formats::FormatInfo;
 use tidemill_sql_core::schema::{Column, Namespace, ROWTIME, SqlType, is_system, quoted};
-use tidemill_sql_core::value::{Row, Value, simple_text};
-use tidemill_streams::serde::{Presence, Serde, SerdeError};
+use tidemill_sql_core::value::{Value, simple_text};
 
-use super::key::{Key, KeySerde};
 use super::lowering::is_in_value;
-use super::value_serde::ValueSerde;
+use super::record_encoder::RecordEncoder;
 use crate::ast::{Expression, InsertValues, SourceKind, Span, name_suggestion};
 use crate::catalog::{Catalog, Source};
 use crate::expressions::{AnalysisError, Scope, caster, compile};
@@ -74,6 +72,11 @@ fn writable<'a>(catalog: &'a Catalog, name: &str) -> Result<&'a Source, Analysis
     if source.is_read_only {
         let kind = if source.kind == SourceKind::Stream { "stream" } else { "table" };
         return Err(AnalysisError::new(format!("Cannot insert values into read-only {kind}: {name}")));
+    }
+    if source.is_owned() {
+        return Err(AnalysisError::new(format!(
+            "Table {name} owns its topic, so only a server's INSERT, COPY and tidemill load can write it."
+        )));
     }
     Ok(source)
 }
@@ -167,10 +170,7 @@ fn value_of(expression: &Expression, kind: &SqlType, name: &str) -> Result<Value
 
 fn record(source: &Source, values: &Values) -> Result<Insertion, AnalysisError> {
     let of = |column: &Column| values.get(&column.name).cloned().unwrap_or(Value::Null);
-    let keys: Vec<Value> = source.schema.key().map(of).collect();
-    let columns = super::source::columns(source);
-    let row: Vec<Value> = columns.iter().map(of).collect();
-    if source.kind == SourceKind::Table && keys.iter().any(Value::is_null) {
+    if source.kind == SourceKind::Table && source.schema.key().any(|key| of(key).is_null()) {
         let names: Vec<&str> = source.schema.key().map(|key| &*key.name).collect();
         return Err(AnalysisError::new(format!(
             "Failed to insert values into '{}'. Value for primary key column(s) {} is required for tables",
@@ -181,29 +181,21 @@ fn record(source: &Source, values: &Values) -> Result<Insertion, AnalysisError> 
     let failed = |reason: &dyn std::fmt::Display| {
         AnalysisError::new(format!("Failed to insert values into '{}'. {reason}", source.name))
     };
-    let key = if keys.is_empty() { Key::NULL } else { Key::new(keys) };
-    let topic = source.topic_with_subjects();
-    let key_serde = KeySerde::new(&source.schema, &topic.key).map_err(|error| failed(&error))?;
-    let value_serde = ValueSerde::new(&columns, &topic.value).map_err(|error| failed(&error))?;
-    let row: Option<Row> = Some(row.into());
-    let timestamp = values.get(ROWTIME).and_then(Value::as_bigint);
+    let encoder = RecordEncoder::new(source).map_err(|error| failed(&error))?;
+    let row: Vec<Value> = encoder.columns().iter().map(of).collect();
+    let mut bytes = Vec::new();
+    let key = encoder
+        .key(&row, &mut bytes)
+        .map_err(|error| failed(&error.into_serde("a key")))?
+        .map(<[u8]>::to_vec);
+    let value =
+        encoder.value(&row, &mut bytes).map_err(|error| failed(&error.into_serde("a value of the topic")))?;
     let record = InsertedRecord {
         topic: source.topic.name.to_string(),
-        key: bytes(&key_serde, &key).map_err(|error| failed(&error))?,
-        value: bytes(&value_serde, &row).map_err(|error| failed(&error))?,
-        timestamp,
+        key,
+        value: value.map(<[u8]>::to_vec),
+        timestamp: values.get(ROWTIME).and_then(Value::as_bigint),
     };
-    let mut warnings = Vec::new();
-    for format in [value_serde.format(), key_serde.format()] {
-        format.for_each_warning(&mut |warning| warnings.push(warning.to_owned()));
-    }
-    warnings.dedup();
-    let warning = (!warnings.is_empty()).then(|| warnings.join("; "));
-    Ok(Insertion { record, warning })
-}
-
-fn bytes<T>(serde: &impl Serde<T>, value: &T) -> Result<Option<Vec<u8>>, SerdeError> {
-    let mut output = Vec::new();
-    let presence = serde.serialize(value, &mut output)?;
-    Ok((presence == Presence::Present).then_some(output))
+    let warnings = encoder.warnings();
+    Ok(Insertion { record, warning: (!warnings.is_empty()).then(|| warnings.join("; ")) })
 }

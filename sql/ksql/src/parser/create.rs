@@ -34,28 +34,41 @@ impl Parser<'_> {
         let if_not_exists = self.take_all(&["IF", "NOT", "EXISTS"]);
         let span = self.token().span;
         let name = self.source_name()?;
-        let columns_span = self.token().span;
-        let columns = if self.take("(") { self.columns()? } else { Vec::new() };
-        let properties = if self.take("WITH") { upper_case(self.properties()?) } else { Vec::new() };
-        if !is_source && columns.is_empty() && self.take("AS") {
-            let query = self.persistent_query(kind)?;
-            let create = CreateSourceAs { kind, name, span, or_replace, if_not_exists, properties, query };
-            return Ok(Statement::CreateSourceAs(create));
-        }
-        self.check_columns(kind, &columns, columns_span)?;
-        let is_read_only = is_source;
-        let create = CreateSource {
+        let mut create = CreateSource {
             kind,
             name,
             span,
             or_replace,
             if_not_exists,
-            is_read_only,
-            columns,
-            properties,
+            is_read_only: is_source,
+            columns: Vec::new(),
+            properties: Vec::new(),
             origin: TableOrigin::default(),
+            rules: None,
         };
-        Ok(Statement::CreateSource(create))
+        let columns_span = self.token().span;
+        if kind == SourceKind::Table && !is_source && self.is_at_final_list() {
+            create = self.owned_table(create)?;
+            self.check_columns(kind, &create.columns, columns_span)?;
+            return Ok(Statement::CreateSource(create));
+        }
+        let columns = if self.take("(") { self.columns()? } else { Vec::new() };
+        let properties = if self.take("WITH") { upper_case(self.properties()?) } else { Vec::new() };
+        if !is_source && columns.is_empty() && self.take("AS") {
+            let query = self.persistent_query(kind)?;
+            let create = CreateSourceAs {
+                kind,
+                name: create.name,
+                span,
+                or_replace,
+                if_not_exists,
+                properties,
+                query,
+            };
+            return Ok(Statement::CreateSourceAs(create));
+        }
+        self.check_columns(kind, &columns, columns_span)?;
+        Ok(Statement::CreateSource(CreateSource { columns, properties, ..create }))
     }
 
     pub(super) fn source_kind(&mut self) -> Parsed<SourceKind> {
@@ -236,11 +249,17 @@ impl Parser<'_> {
         Ok(Statement::InsertValues(InsertValues { target, columns, values }))
     }
 
-    /// Parses the rest of an `ALTER STREAM` or `ALTER TABLE` statement.
+    /// Parses the rest of an `ALTER STREAM`, `ALTER TABLE` or `ALTER VIEW` statement.
     pub(super) fn alter(&mut self) -> Parsed<Statement> {
-        let kind = self.source_kind()?;
+        let is_view = self.take_all(&["MATERIALIZED", "VIEW"]) || self.take("VIEW");
+        let kind = if is_view { SourceKind::Table } else { self.source_kind()? };
         let span = self.token().span;
         let name = self.source_name()?;
+        if is_view || self.is("RENAME") {
+            self.expect("RENAME")?;
+            self.expect("TO")?;
+            return Ok(Statement::RenamePlainView { name, new_name: self.source_name()? });
+        }
         if kind == SourceKind::Table && self.take("REFRESH") {
             self.take("COLUMNS");
             return Ok(Statement::RefreshTable(name));

@@ -42,7 +42,13 @@ impl Parser<'_> {
             return Ok(None);
         }
         if self.is_after(1, "(") && self.take("NUMERIC") {
-            return self.decimal_type().map(Some);
+            if !self.is_after(2, ")") {
+                return self.decimal_type().map(Some);
+            }
+            return Ok(self.length()?.map(|precision| SqlType::Decimal { precision, scale: 0 }));
+        }
+        if self.is_after(1, "(") && self.take("FLOAT") {
+            return Ok(self.length()?.map(|bits| if bits <= 24 { SqlType::REAL } else { SqlType::Double }));
         }
         if self.is("DECIMAL") && !self.is_after(1, "(") && self.take("DECIMAL") {
             return Ok(Some(SqlType::NUMERIC));
@@ -69,7 +75,7 @@ impl Parser<'_> {
         })))
     }
 
-    fn length(&mut self) -> Parsed<Option<u32>> {
+    pub(super) fn length(&mut self) -> Parsed<Option<u32>> {
         if !self.take("(") {
             return Ok(None);
         }

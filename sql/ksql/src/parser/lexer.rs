@@ -51,7 +51,7 @@ pub(super) fn tokens(text: &str) -> Vec<Token> {
 
 /// Returns the kind and length of the first token of non-empty `text`; the kind is `None` for whitespace and
 /// comments. `ends_comment` is true if a block comment starting here is terminated.
-fn scan(text: &str, ends_comment: bool) -> (Option<TokenKind>, usize) {
+pub(super) fn scan(text: &str, ends_comment: bool) -> (Option<TokenKind>, usize) {
     let first = text.as_bytes()[0];
     let comment = match text.get(..2) {
         Some("--") => Some(text.find('\n').unwrap_or(text.len())),

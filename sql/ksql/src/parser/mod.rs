@@ -12,6 +12,7 @@ mod error;
 mod exact_type;
 mod expression;
 mod lexer;
+mod owned_table;
 mod primary;
 mod query;
 mod script;
@@ -22,8 +23,9 @@ mod view;
 
 pub use error::ParseError;
 pub(crate) use error::line_and_column;
+pub use owned_table::with_microseconds;
 pub use primary::interval_unit;
-pub use script::{continuous_queries, find_word, split_statements, token_texts};
+pub use script::{continuous_queries, find_word, split_statements, token_texts, without_nested_comments};
 pub use sql_type::{COMPOSED_TYPES, PLAIN_TYPES};
 pub use statement::{COMMANDS, ParsedStatement, parse, parse_column_type, parse_expression, parse_type};
 pub use variables::substitute;

@@ -1,7 +1,7 @@
 //! Finds statements and words in SQL text without parsing it.
 
 use super::cursor::unquoted;
-use super::lexer::{Token, TokenKind, tokens};
+use super::lexer::{Token, TokenKind, scan, tokens};
 
 fn text_of<'a>(text: &'a str, token: &Token) -> &'a str {
     &text[token.span.start..token.span.end]
@@ -24,6 +24,49 @@ pub fn token_texts(text: &str) -> Vec<(usize, &str)> {
         .filter(|token| token.kind != TokenKind::End)
         .map(|token| (token.span.start, text_of(text, token)))
         .collect()
+}
+
+/// Replaces each comment that contains another by spaces. Postgres nests comments, and ksqlDB ends one at the first `*/`.
+pub fn without_nested_comments(text: &str) -> String {
+    let mut result = String::with_capacity(text.len());
+    let mut rest = text;
+    while !rest.is_empty() {
+        let comment = rest.starts_with("/*").then(|| nested_comment_length(rest));
+        let length = match comment {
+            Some(Some(length)) => length,
+            Some(None) => return result + rest,
+            None => scan(rest, false).1,
+        };
+        let (part, after) = rest.split_at(length);
+        if comment.is_some() && part[2..].contains("/*") {
+            result.extend(part.chars().map(|symbol| if symbol == '\n' { symbol } else { ' ' }));
+        } else {
+            result.push_str(part);
+        }
+        rest = after;
+    }
+    result
+}
+
+/// Returns `None` if the comment at the start of `text` has no end.
+fn nested_comment_length(text: &str) -> Option<usize> {
+    let mut depth = 0;
+    let mut rest = text.as_bytes();
+    loop {
+        rest = match rest {
+            [b'/', b'*', after @ ..] => {
+                depth += 1;
+                after
+            }
+            [b'*', b'/', after @ ..] if depth == 1 => return Some(text.len() - after.len()),
+            [b'*', b'/', after @ ..] => {
+                depth -= 1;
+                after
+            }
+            [_, after @ ..] => after,
+            [] => return None,
+        };
+    }
 }
 
 /// Splits a script at its semicolons. A statement includes its semicolon, if it has one.

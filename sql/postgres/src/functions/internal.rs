@@ -38,6 +38,8 @@ pub const SLICE: &str = "$slice";
 pub const CUT_ELEMENTS: &str = "$cut_elements";
 /// Takes a text and a length, and fails if more than spaces would be cut off.
 pub const CHECK_LENGTH: &str = "$check_length";
+/// Takes a message and any value, and fails with the message.
+pub const FAIL: &str = "$fail";
 /// Takes a JSON object and a key, and returns the member as JSON or text, or as an array of either.
 pub const MEMBER: &str = "$member";
 /// Numbers the elements of the longest of some arrays.
@@ -90,6 +92,7 @@ pub(crate) const FUNCTIONS: &[Definition] = &[
         let kind = SqlType::Exact(ExactType::Varchar(call.integer(1).try_into().ok()));
         exact::parse_assigned(call.text(0), &kind, call.zone())
     }),
+    nullable("$fail(text, any) bool", |call| Err(ValueError::undefined(call.text(0)))),
     strict("$member(any, text) any", member),
     nullable("$ordinals(any...) int8[]", |call| {
         let longest = call.values.iter().map(|array| array.elements().len()).max().unwrap_or(0);

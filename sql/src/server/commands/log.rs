@@ -31,7 +31,8 @@ use crate::session::{CommandDetails, Transition};
 /// The planner version. Since version 2, `CREATE OR REPLACE` may rebuild. Versions 3 to 6 have the plans of materialized
 /// views in their versions 1 to 4. Version 7 adds replacements, refreshes, `CASCADE` and tables without a key.
 /// Version 8 adds the view plans of version 5, and the types of the `postgres` dialect. Version 9 adds plain views, and the
-/// view plans of version 6. Version 10 adds the type `varchar`, and the view plans of version 7.
+/// view plans of version 6. Version 10 adds the type `varchar`, the view plans of version 7, tables that own their topics, and
+/// `ALTER VIEW`.
 const VERSION: u32 = 10;
 const VERSION_OF_REPLACEMENTS: u32 = 7;
 /// The version of the other statements about views.

@@ -40,6 +40,9 @@ pub(crate) fn status_of(statement: &Statement, session: &Session, offset: i64) -
         }
         (Statement::CreateView(create), None) => format!("View {} is unchanged.", create.name),
         (Statement::CreatePlainView(_), _) => "View created".to_owned(),
+        (Statement::RenamePlainView { name, new_name }, _) => {
+            format!("View `{name}` was renamed to `{new_name}`.")
+        }
         (Statement::DropPlainView { name, .. }, _) => format!("View `{name}` was dropped."),
         (Statement::RefreshTable(name), _) => format!("Table {name} refreshed."),
         (Statement::DropSource { name, .. }, _) => format!("Source `{name}` was dropped."),

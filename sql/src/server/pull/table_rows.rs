@@ -370,10 +370,15 @@ impl PullQueries {
         note_lost_rows(&self.context.inspector, source, &request.tally)?;
         let mut ends = ends(&self.context.admin, &[&*source.topic.name])?;
         let mut config = self.context.config.consumer(&self.commands.properties(&request.properties))?;
-        if source.is_view() {
+        if source.has_transactions() {
             config.isolation_level = IsolationLevel::ReadCommitted;
         }
         let consumer = Consumer::connect(config)?;
+        if source.is_owned() {
+            // A reader does not wait for the open transaction of a writer, which may be its own statement.
+            let partitions: Vec<_> = ends.keys().cloned().collect();
+            ends = block_in_place(|| consumer.blocking().end_offsets(&partitions))?.into_iter().collect();
+        }
         begin(&consumer, &ends, false)?;
         ends.retain(|_, end| *end > 0);
         Ok((scan, consumer, ends))

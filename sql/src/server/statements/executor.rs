@@ -26,6 +26,7 @@ use super::table_logs::QueryLogs;
 use super::topics::{NeededTopic, find, needed_topic, partition_counts, partitions};
 use crate::responses::{CurrentStatus, Entity, StatementResponse};
 use crate::server::access::Caller;
+use crate::server::changes::TableChanges;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::commands::status::status_of;
 use crate::server::context::ServerContext;
@@ -51,6 +52,7 @@ pub(crate) struct StatementExecutor {
     pub(crate) connectors: Arc<ConnectorStatements>,
     pub(crate) describer: Arc<Describer>,
     pub(crate) inserts: Arc<Inserts>,
+    pub(crate) changes: Arc<TableChanges>,
     pub(crate) inference: Arc<ColumnInference>,
 }
 
@@ -164,6 +166,11 @@ impl StatementExecutor {
         let executed = session.execute_parsed(parsed, text).map_err(refused)?;
         let inadmissible = |error| refused(SqlError::in_text(&error, text, &parsed.text));
         admit_statement(statement, session.catalog()).map_err(inadmissible)?;
+        if let Statement::CreateSource(create) = statement
+            && let Some(table) = session.catalog().source(&create.name)
+        {
+            self.changes.default_row(table, &table.schema.columns, &Request::default()).map_err(placed)?;
+        }
         // A headless server executes its file at every start, and a file of an earlier release must still run.
         if let Some(query) = statement.persistent_query().filter(|_| !self.context.is_headless()) {
             admit_sources(query, session.catalog()).map_err(inadmissible)?;
@@ -224,6 +231,9 @@ impl StatementExecutor {
                 && changed.insert(topic.name())
             {
                 let span = topic.span().unwrap_or(parsed.subject);
+                if matches!(&parsed.statement, Statement::CreateSource(create) if create.rules.is_some()) {
+                    topic.check_absent(&self.context.admin, &parsed.text)?;
+                }
                 let checked = topic.check_exists(&self.context.admin, caller, &parsed.text);
                 if !checked.map_err(|error| error.at(span, text, &parsed.text))? {
                     caller.check_acl(AclOperation::Create, topic.name())?;
@@ -313,9 +323,12 @@ impl StatementExecutor {
     }
 }
 
-/// Returns the topic that a `DROP .. DELETE TOPIC` deletes.
+/// Returns the topic that a `DROP` deletes: that of `DELETE TOPIC`, or the one that a table owns.
 fn topic_to_delete(parsed: &ParsedStatement, session: &Session) -> Result<Option<String>, RequestError> {
-    let Statement::DropSource { name, deletes_topic: true, .. } = &parsed.statement else { return Ok(None) };
+    let Statement::DropSource { name, deletes_topic, .. } = &parsed.statement else { return Ok(None) };
+    if !deletes_topic && !session.catalog().source(name).is_some_and(|source| source.is_owned()) {
+        return Ok(None);
+    }
     deleted_topic(name, session).map_err(|AnalysisError { message, .. }| RequestError::Statement {
         message,
         text: parsed.text.to_string(),

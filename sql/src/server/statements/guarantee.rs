@@ -45,11 +45,14 @@ pub(super) fn check_transactions(properties: &Properties, has_transactions: bool
         .to_owned())
 }
 
-/// Returns whether one of the sources has change events or is a view, or is written by queries that read such a source.
+/// Returns whether one of the sources has change events or transactions, or is written by queries that read such a source.
 fn derive_from_change_events<'a>(mut pending: Vec<&'a str>, session: &'a Session) -> bool {
     let mut visited = BTreeSet::new();
     while let Some(name) = pending.pop() {
-        if session.catalog().source(name).is_some_and(|source| source.has_change_events() || source.is_view())
+        if session
+            .catalog()
+            .source(name)
+            .is_some_and(|source| source.has_change_events() || source.has_transactions())
         {
             return true;
         }

@@ -42,7 +42,7 @@ impl Inserts {
         acknowledged(&self.send(record)?)
     }
 
-    fn check_keys(&self, session: &Session, topic: &str) -> Result<(), String> {
+    pub(crate) fn check_keys(&self, session: &Session, topic: &str) -> Result<(), String> {
         let is_affected = |source: &Arc<Source>| {
             source.kind == SourceKind::Table
                 && *source.topic.name == *topic

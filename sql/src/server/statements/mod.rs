@@ -18,6 +18,7 @@ pub(super) mod inference;
 pub(super) mod inserts;
 mod schema_access;
 mod schemas;
+mod scripts;
 pub(super) mod settings;
 pub(super) mod step;
 pub(super) mod table_logs;

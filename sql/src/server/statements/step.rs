@@ -72,6 +72,7 @@ pub(super) fn command_id(statement: &Statement) -> Option<String> {
         Statement::CreateSourceAs(create) => format!("{}/{}/create", word(create.kind), create.name),
         Statement::CreateView(create) => format!("table/{}/create", create.name),
         Statement::CreatePlainView(create) => format!("view/{}/create", create.name),
+        Statement::RenamePlainView { name, .. } => format!("view/{name}/alter"),
         Statement::DropPlainView { name, .. } => format!("view/{name}/drop"),
         Statement::RefreshView(name) | Statement::RefreshTable(name) => format!("table/{name}/refresh"),
         Statement::InsertInto { target, .. } => format!("stream/{target}/create"),
@@ -177,12 +178,14 @@ pub(crate) fn command_of(parsed: &ParsedStatement, session: &Session, properties
             command.details.plain_view = session.catalog().plain_view(&create.name).cloned();
             command.with_latest_version()
         }
-        Statement::DropPlainView { .. } => command.with_latest_version(),
+        Statement::RenamePlainView { .. } | Statement::DropPlainView { .. } => command.with_latest_version(),
         Statement::DropSource { cascades: true, .. } => command.with_replacement_version(),
         Statement::DropSource { is_view: true, .. } => command.of_view(None),
         _ => command,
     };
-    let is_exact = |source: &Arc<Source>| source.has_exact_types() || !source.origin.dialect.is_ksqldb();
+    let is_exact = |source: &Arc<Source>| {
+        source.has_exact_types() || source.is_owned() || !source.origin.dialect.is_ksqldb()
+    };
     let plan_version = command.plan.as_ref().map(|plan| plan.version);
     match statement {
         Statement::CreateSource(CreateSource { name, .. })

@@ -65,7 +65,7 @@ impl NeededTopic {
         if source.is_keyless() {
             configs.clear();
             defaults = TableCleanup::KeepAll.defaults(&BTreeMap::new());
-        } else if source.needs_whole_log() && (source.is_view() || source.has_change_events()) {
+        } else if source.needs_whole_log() && (source.has_transactions() || source.has_change_events()) {
             let given = configs.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
             defaults = TableCleanup::Compact.defaults(&given);
         }
@@ -97,6 +97,19 @@ impl NeededTopic {
         }
         let message = format!(
             "Topic '{}' already has records; delete it, or choose another with KAFKA_TOPIC",
+            self.name
+        );
+        Err(RequestError::Statement { message, text: statement.to_owned() })
+    }
+
+    /// Checks that a table which will own the topic does not take over one that others use.
+    pub(super) fn check_absent(&self, admin: &BlockingAdmin, statement: &str) -> Result<(), RequestError> {
+        if find(admin, &self.name)?.is_none() {
+            return Ok(());
+        }
+        let message = format!(
+            "Topic '{0}' already exists. To read it, add WITH (KAFKA_TOPIC='{0}', FORMAT='JSON'); for a new table, choose \
+             another name or delete the topic",
             self.name
         );
         Err(RequestError::Statement { message, text: statement.to_owned() })

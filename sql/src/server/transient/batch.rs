@@ -3,17 +3,23 @@
 use std::fmt;
 use std::sync::Arc;
 
+use tidemill_access::Operation;
 use tidemill_client::{Consumer, OffsetSpec, Properties};
-use tidemill_sql_ksql::analyzer::{TransientQuery, transient_query};
+use tidemill_sql_core::value::Row;
+use tidemill_sql_ksql::analyzer::{SelectedColumn, TransientQuery, transient_query};
 use tidemill_sql_ksql::ast::Query;
 use tidemill_sql_ksql::engine::{AnswerRow, LoweringError, QueryError, TopicScan};
-use tidemill_sql_standard::{BatchEngine, Offsets, Ranges, Requester, SourceReader, StandardQuery};
+use tidemill_sql_standard::{
+    BatchEngine, BatchResult, Description, Offsets, Ranges, Requester, SourceReader, StandardQuery,
+    row_values,
+};
 use tidemill_sql_views::plan_program;
 use tokio::sync::mpsc;
 
 use super::classifier::{BatchStatement, batch_message};
 use super::open_queries::OpenQueries;
 use super::open_queries::{OpenQuery, QueryOutput, ROWS, ResponseEnd};
+use super::scope::MemoryTables;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::persistent::registry::PersistentQueries;
@@ -45,36 +51,80 @@ impl BatchQueries {
         request: &Request,
     ) -> Result<QueryOutput, RequestError> {
         let BatchStatement { query, ksql_error } = statement;
-        self.execute(query, session, request).map_err(|error| {
-            if error.is_denial() {
-                return RequestError::Forbidden(error.to_string());
+        let refused = |error| refused(&error, ksql_error.as_deref(), text);
+        let open = OpenQuery::of(request);
+        let result = self.execute(query, session, request).map_err(refused)?;
+        let id = format!("query_{}", rand::random::<u64>());
+        let mut answer = self.open_queries.register(id, result.columns, result.rows, open);
+        answer.end = ResponseEnd::LastRow;
+        Ok(QueryOutput::Rows(Box::new(answer)))
+    }
+
+    fn authorized_session(
+        &self,
+        query: &StandardQuery,
+        request: &Request,
+    ) -> Result<Arc<Session>, RequestError> {
+        let session = self.commands.session(request);
+        let sources = query.sources.iter().map(String::as_str);
+        self.context.access.authorize_topics(&request.caller, Operation::Read, sources, &session)?;
+        Ok(session)
+    }
+
+    /// Finds the types of a query without running it.
+    pub(crate) fn describe(
+        &self,
+        mut query: StandardQuery,
+        request: &Request,
+    ) -> Result<Description, RequestError> {
+        let session = self.authorized_session(&query, request)?;
+        let mut catalog = session.catalog().clone();
+        request.scope.apply(&mut query, &mut catalog);
+        let functions = session.functions().with_system(Arc::clone(&request.scope.functions));
+        self.engine
+            .describe(query, &catalog, &functions)
+            .map_err(|error| refused(&error, None, &request.text))
+    }
+
+    /// Runs a query to its end, and returns its columns. It blocks.
+    pub(crate) fn for_each_row(
+        self: &Arc<Self>,
+        query: StandardQuery,
+        request: &Request,
+        visit: &mut dyn FnMut(Row) -> Result<(), RequestError>,
+    ) -> Result<Vec<SelectedColumn>, RequestError> {
+        let session = self.authorized_session(&query, request)?;
+        let refused = |error: QueryError| refused(&error, None, &request.text);
+        let BatchResult { columns, mut rows } = self.execute(query, session, request).map_err(refused)?;
+        while let Some(row) = rows.blocking_recv() {
+            if request.is_abandoned() {
+                return Err(RequestError::Canceled);
             }
-            let message = batch_message(ksql_error.as_deref(), error.to_string());
-            RequestError::Statement { message, text: text.to_owned() }
-        })
+            row_values(row, &[]).map_err(refused)?.map_or(Ok(()), &mut *visit)?;
+        }
+        // A source may have skipped records, or a function may have failed.
+        match request.tally.failure() {
+            Some(reason) => Err(RequestError::Failed(reason.to_owned())),
+            None => Ok(columns),
+        }
     }
 
     fn execute(
         self: &Arc<Self>,
-        query: StandardQuery,
+        mut query: StandardQuery,
         session: Arc<Session>,
         request: &Request,
-    ) -> Result<QueryOutput, QueryError> {
-        let catalog = session.catalog().clone();
-        let open = OpenQuery::of(request);
+    ) -> Result<BatchResult, QueryError> {
+        let mut catalog = session.catalog().clone();
+        let tables = request.scope.apply(&mut query, &mut catalog);
+        let functions = session.functions().with_system(Arc::clone(&request.scope.functions));
         let tally = Arc::clone(&request.tally);
-        let planning_session = Arc::clone(&session);
+        let planned_catalog = catalog.clone();
         let requester = Requester {
+            functions: functions.clone(),
             plan_program: Box::new(move |plan, budget| {
-                plan_program(
-                    plan,
-                    planning_session.catalog(),
-                    planning_session.functions(),
-                    Arc::clone(&tally),
-                    budget,
-                )
+                plan_program(plan, &planned_catalog, &functions, Arc::clone(&tally), budget)
             }),
-            functions: session.functions().clone(),
             tally: Arc::clone(&request.tally),
             client: request.client_token.clone(),
         };
@@ -88,13 +138,16 @@ impl BatchQueries {
             ..request.clone()
         };
         let reader: Arc<dyn SourceReader> =
-            Arc::new(BatchSourceReader { queries: Arc::clone(self), session, request });
-        let answer = self.engine.execute(query, &catalog, &reader, requester)?;
-        let id = format!("query_{}", rand::random::<u64>());
-        let mut answer = self.open_queries.register(id, answer.columns, answer.rows, open);
-        answer.end = ResponseEnd::LastRow;
-        Ok(QueryOutput::Rows(Box::new(answer)))
+            Arc::new(BatchSourceReader { queries: Arc::clone(self), session, request, tables });
+        self.engine.execute(query, &catalog, &reader, requester)
     }
+}
+
+fn refused(error: &QueryError, ksql_error: Option<&str>, text: &str) -> RequestError {
+    if error.is_denial() {
+        return RequestError::Forbidden(error.to_string());
+    }
+    RequestError::Statement { message: batch_message(ksql_error, error.to_string()), text: text.to_owned() }
 }
 
 /// Reads the sources of one batch query.
@@ -102,6 +155,7 @@ struct BatchSourceReader {
     queries: Arc<BatchQueries>,
     session: Arc<Session>,
     request: Request,
+    tables: MemoryTables,
 }
 
 impl fmt::Debug for BatchSourceReader {
@@ -118,6 +172,9 @@ impl BatchSourceReader {
 
 impl SourceReader for BatchSourceReader {
     fn table_rows(&self, query: &Query) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
+        if let Some(table) = self.tables.get(&*query.from.name) {
+            return Ok(table.scan(query));
+        }
         let planned = self.planned(query)?;
         // Other servers receive the query as text, like a client's.
         let request = Request { text: format!("{query};"), ..self.request.clone() };

@@ -89,7 +89,10 @@ pub(super) fn classify(
     // A forwarded query is the scan of another server's batch query, or one of its pull queries.
     let needs_standard_sql = || match session.query_settings().dialect {
         Dialect::Postgres => {
-            !parsed.as_ref().is_ok_and(|(_, statements)| ignores_dialect(statements, session.catalog()))
+            request.scope.needs_schemas
+                || !parsed
+                    .as_ref()
+                    .is_ok_and(|(_, statements)| ignores_dialect(statements, session.catalog()))
         }
         Dialect::Ksqldb => reads_plain_view(request, session),
     };

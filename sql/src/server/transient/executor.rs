@@ -11,6 +11,8 @@ use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::{QueryError, SqlError};
 use tidemill_sql_ksql::expressions::AnalysisError;
 
+use tidemill_sql_standard::Description;
+
 use super::analysis::analyze;
 use super::batch::BatchQueries;
 use super::classifier::{ClassifiedStatement, QueryKind, classify};
@@ -34,6 +36,13 @@ pub(crate) struct QueryExecutor {
     pub(crate) pull: Arc<PullQueries>,
     pub(crate) push: Arc<PushQueries>,
     pub(crate) batch: Arc<BatchQueries>,
+}
+
+/// The result of [`QueryExecutor::describe`].
+pub(crate) struct QueryDescription {
+    pub(crate) types: Description,
+    /// Whether it is a push query over a table, which also has tombstones.
+    pub(crate) marks_deletes: bool,
 }
 
 impl QueryExecutor {
@@ -84,6 +93,51 @@ impl QueryExecutor {
         // A rebuild cut over meanwhile, so the query may be reading the old table or topic. Start it again.
         drop(answered);
         self.query_now(request)
+    }
+
+    /// Finds the columns of a query and the types of its parameters, without starting it.
+    ///
+    /// # Errors
+    /// As [`Self::query`].
+    pub(crate) fn describe(&self, request: &Request) -> Result<QueryDescription, RequestError> {
+        let session = self.commands.session(request);
+        let rules = self.pull.rules(session.properties());
+        let ClassifiedStatement { kind, text, script } = classify(request, &session, true, rules)?;
+        match kind {
+            QueryKind::Batch(statement) => Ok(QueryDescription {
+                types: self.batch.describe(statement.query, request)?,
+                marks_deletes: false,
+            }),
+            QueryKind::Ksql(query) => {
+                self.context.access.authorize_topics(
+                    &request.caller,
+                    Operation::Read,
+                    sources(&query),
+                    &session,
+                )?;
+                let planned = analyze(&query, session.catalog(), rules).map_err(|error| {
+                    RequestError::statement(SqlError::in_text(&error, &script, &text), &text)
+                })?;
+                let marks_deletes = query.emit.is_some() && planned.is_table();
+                Ok(QueryDescription {
+                    types: Description { columns: planned.columns, parameters: Vec::new() },
+                    marks_deletes,
+                })
+            }
+            QueryKind::Print { .. } | QueryKind::Rejected { .. } => {
+                self.query(request)?;
+                Err(RequestError::BadRequest("the statement is not a query".to_owned()))
+            }
+        }
+    }
+
+    /// Returns why a query cannot be parsed in the dialect of a request.
+    pub(crate) fn syntax_error(&self, request: &Request) -> Option<String> {
+        let session = self.commands.session(request);
+        match classify(request, &session, true, self.pull.rules(session.properties())).ok()?.kind {
+            QueryKind::Rejected { message, .. } => Some(message),
+            _ => None,
+        }
     }
 
     fn query_now(&self, request: &Request) -> Result<QueryOutput, RequestError> {

@@ -20,7 +20,7 @@ use tidemill_sql_ksql::parser::token_texts;
 use super::classifier::joins_or_groups;
 
 /// Longer requests are parsed on the blocking pool.
-pub(super) const MAX_TEXT_BYTES: usize = 4 << 10;
+pub(crate) const MAX_TEXT_BYTES: usize = 4 << 10;
 
 /// Returns whether a query selects columns of all rows of one source, and computes nothing.
 pub(super) fn is_plain_scan(query: &Query) -> bool {

@@ -12,3 +12,4 @@ pub(super) mod open_queries;
 pub(super) mod print;
 pub(super) mod push;
 pub(super) mod rows;
+pub(super) mod scope;

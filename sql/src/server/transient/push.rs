@@ -181,10 +181,10 @@ pub(crate) fn begin(
     ends.iter().try_for_each(|(partition, end)| consumer.seek(partition, *end)).map_err(QueryError::from)
 }
 
-/// Makes a query over a view read committed records, because its topic has the rows of aborted transactions too.
+/// Makes a query read committed records, if one of its topics can have the rows of aborted transactions.
 fn with_isolation(query: &TransientQuery, properties: &Properties) -> Properties {
     let mut properties = properties.clone();
-    if query.plan.sources().iter().any(|source| source.is_view()) {
+    if query.plan.sources().iter().any(|source| source.has_transactions()) {
         properties.insert("ksql.streams.consumer.isolation.level".to_owned(), "read_committed".to_owned());
     }
     properties

@@ -3,6 +3,7 @@
 //! Invariant: every column of the plan has a name that no other column in the query has. So a reference is never
 //! ambiguous, also from a subquery, and the user's names exist only in the scopes.
 
+use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -19,12 +20,13 @@ use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::catalog::Catalog;
 
 use super::query::CommonTable;
+use super::recursion::RecursiveRows;
 use super::row_order::OrderUse;
 use super::scope::Level;
 use super::spelling::catalog_name;
 use super::typed::{Typed, array_of};
 use crate::columns::{arrow_type, sql_type};
-use crate::context::PlannedQuery;
+use crate::context::{Evaluator, PlannedQuery};
 use crate::foreign_syntax::at;
 use crate::shared::{QueryResources, TemplatePlanner};
 use crate::statement::StandardQuery;
@@ -44,6 +46,7 @@ pub(crate) struct Environment<'a> {
     pub(crate) resources: &'a QueryResources,
     /// The start of a batch query, in microseconds. A view has no current time.
     pub(crate) now: Option<i64>,
+    pub(crate) evaluate: Option<Evaluator<'a>>,
 }
 
 #[derive(Debug)]
@@ -130,7 +133,11 @@ pub(super) struct Binder<'a> {
     pub(super) row_types: Vec<SqlType>,
     /// The number of `COLLATE` clauses that have been bound.
     pub(super) collations: usize,
-    copied_terms: usize,
+    pub(super) copied_terms: usize,
+    /// A conversion decides the type of a parameter that has none.
+    pub(super) parameter_types: RefCell<Vec<Option<SqlType>>>,
+    /// The recursive queries that are being computed or have been, the innermost last.
+    pub(super) recursions: Vec<(&'a ast::Cte, RecursiveRows)>,
 }
 
 /// Plans a query.
@@ -141,6 +148,7 @@ pub(crate) fn bind(
     let zone =
         environment.query.settings.time_zone.as_deref().map_or(Some(TimeZone::UTC), TimeZone::of_setting);
     let zone = zone.ok_or_else(|| DataFusionError::Plan("the session's time zone is unknown".to_owned()))?;
+    let parameters = &environment.query.bindings.parameters;
     let mut binder = Binder {
         environment,
         literal_zone: zone.clone(),
@@ -154,10 +162,12 @@ pub(crate) fn bind(
         row_types: Vec::new(),
         collations: 0,
         copied_terms: 0,
+        parameter_types: RefCell::new(parameters.iter().map(|parameter| parameter.kind.clone()).collect()),
+        recursions: Vec::new(),
     };
     let rows = binder.query(query).and_then(|rows| match rows.columns[..] {
         [] => unsupported("a result without columns"),
-        _ => Ok(rows),
+        _ => binder.assigned_rows(rows),
     });
     let rows = rows.at(query).map_err(|BindError { message, span }| {
         DataFusionError::Plan(span.map_or_else(|| message.clone(), |span| at(span, &message)))
@@ -178,6 +188,7 @@ pub(crate) fn bind(
         plan: rows.plan,
         order: rows.order.keys_for(if binder.needs_operators { OrderUse::Groups } else { OrderUse::Result }),
         needs_operators: binder.needs_operators,
+        parameter_types: binder.parameter_types.take(),
     })
 }
 

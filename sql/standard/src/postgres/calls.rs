@@ -10,6 +10,7 @@ use tidemill_sql_postgres::{Resolution, ResolutionError, comparison_type, intern
 
 use super::binder::{Binder, Bound, error, unsupported};
 use super::foreign::arrow_interval;
+use super::parser::INFORMATION_SCHEMA;
 use super::scope::{Clause, Deferred};
 use super::typed::{Typed, array_of};
 
@@ -23,7 +24,11 @@ const INTERVAL_PARAMETERS: [&str; 7] = ["YEARS", "MONTHS", "WEEKS", "DAYS", "HOU
 pub(super) fn function_name(name: &ast::ObjectName) -> Bound<String> {
     match &name.0[..] {
         [_] => Ok(super::from::last_name(name).to_lowercase()),
-        [schema, _] if schema.as_ident().is_some_and(|schema| schema.value == "PG_CATALOG") => {
+        [schema, _]
+            if schema
+                .as_ident()
+                .is_some_and(|schema| ["PG_CATALOG", INFORMATION_SCHEMA].contains(&&*schema.value)) =>
+        {
             Ok(super::from::last_name(name).to_lowercase())
         }
         _ => error(format!("function {name} does not exist")),
@@ -69,6 +74,8 @@ impl<'a> Binder<'a> {
             (_, FunctionArguments::Subquery(_)) => {
                 error("a subquery as an argument needs its own parentheses")
             }
+            // sqlparser takes this word for a function.
+            ("user", FunctionArguments::None) => self.unqualified("USER"),
             ("grouping", _) => self.grouping_call(plain_arguments(call)?),
             ("row", _) => {
                 let items = self.expressions(plain_arguments(call)?)?;
@@ -156,6 +163,9 @@ impl<'a> Binder<'a> {
         if self.environment.user_functions.has(name) {
             return self.foreign_call(name, arguments);
         }
+        if let Some(result) = self.system_call(name, &arguments)? {
+            return Ok(result);
+        }
         if let Some(now) = self.current_time(name, &arguments)? {
             return Ok(CallResult::Value(now));
         }
@@ -165,6 +175,11 @@ impl<'a> Binder<'a> {
             }
             _ if CAST_NAMES.contains(&name) && arguments.len() == 1 => {
                 return self.cast(arguments.remove(0), &name.to_uppercase()).map(CallResult::Value);
+            }
+            "generate_subscripts" if arguments.first().is_some_and(super::system_types::is_vector) => {
+                let count = self.resolved("cardinality", vec![arguments.remove(0)])?;
+                let last = self.resolved("-", vec![count, Typed::integer(1)])?;
+                return self.any_call("generate_series", vec![Typed::integer(0), last]);
             }
             "age" if arguments.len() == 1 => {
                 arguments.splice(..0, self.current_time("current_date", &[])?).for_each(drop)

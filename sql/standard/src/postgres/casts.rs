@@ -64,7 +64,10 @@ impl<'a> Binder<'a> {
         let name = name.trim_start_matches("PG_CATALOG.").trim_start_matches("PUBLIC.");
         let numbers: Vec<i32> = numbers.split(',').filter_map(|number| number.trim().parse().ok()).collect();
         let kind = match name {
-            _ if before.starts_with("`CHAR`") => return unsupported("the type \"char\""),
+            // Its values have one character, as a `varchar(1)` has.
+            _ if before.ends_with("`CHAR`") => {
+                return Ok(CastTarget { kind: SqlType::String, modifier: Some(Modifier::Length(1)) });
+            }
             "TIMESTAMP" => SqlType::EXACT_TIMESTAMP,
             "TIME" => SqlType::EXACT_TIME,
             "DEC" => SqlType::NUMERIC,
@@ -74,6 +77,7 @@ impl<'a> Binder<'a> {
                 .ok()
                 .filter(|_| !name.starts_with("OPAQUE"))
                 .or_else(|| self.custom_type(name))
+                .or_else(|| super::system_types::system_type(name))
             {
                 Some(kind) => kind,
                 None => {
@@ -115,6 +119,9 @@ impl<'a> Binder<'a> {
 
     pub(super) fn cast(&self, value: Typed, written: &dyn std::fmt::Display) -> Bound<Typed> {
         let CastTarget { kind, modifier } = self.target(&written.to_string())?;
+        if let Some(converted) = self.system_cast(&value, &kind)? {
+            return Ok(converted);
+        }
         if value.kind.as_ref().is_some_and(|from| cast_context(from, &kind).is_none()) {
             return error(format!("cannot cast type {} to {}", value.type_name(), type_name(&kind)));
         }

@@ -88,6 +88,7 @@ impl<'a> Binder<'a> {
 
     /// Converts two values to the type in which they are compared.
     fn comparable(&self, left: Typed, operator: &str, right: Typed) -> Bound<[Typed; 2]> {
+        let [left, right] = <[Typed; 2]>::try_from(self.as_oids(vec![left, right])?).expect("two operands");
         let right = as_millis(&left, right);
         let left = as_millis(&right, left);
         let left_kind = left.kind.clone().or(right.kind.clone()).unwrap_or(SqlType::String);
@@ -222,7 +223,8 @@ impl<'a> Binder<'a> {
             tests.push(self.compare(value[0].clone(), Operator::Eq, only.clone())?);
         } else if !constants.is_empty() {
             let constants = constants.into_iter().map(|constant| as_millis(&value[0], constant));
-            let (all, _) = self.unify(value.iter().cloned().chain(constants).collect(), "IN")?;
+            let (all, _) =
+                self.unify(self.as_oids(value.iter().cloned().chain(constants).collect())?, "IN")?;
             let mut keys = all.into_iter().map(|item| self.equality_key(item)).collect::<Bound<Vec<_>>>()?;
             tests.push(keys.remove(0).in_list(keys, false));
         }
@@ -250,7 +252,9 @@ impl<'a> Binder<'a> {
             }));
         }
         let value = self.expression(value)?;
+        let value = self.as_oid(value)?;
         let array = self.expression(source)?;
+        let array = self.as_array(array)?;
         let element = match &array.kind {
             Some(SqlType::Array(element)) => SqlType::clone(element),
             None => widened(&value.settled_kind()),

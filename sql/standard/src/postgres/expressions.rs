@@ -9,6 +9,7 @@ use tidemill_sql_postgres::internal;
 use super::binder::{Binder, Bound, Positioned, error, unsupported};
 use super::comparisons::{comparison_of, row_items};
 use super::scope::Clause;
+use super::system_types::is_vector;
 use super::typed::{Typed, array_of};
 
 /// An unoptimized build needs large frames, and expressions nest deeply.
@@ -90,6 +91,7 @@ impl<'a> Binder<'a> {
             Syntax::Identifier(name) => self.named(std::slice::from_ref(name)),
             Syntax::CompoundIdentifier(names) => self.named(names),
             Syntax::QualifiedWildcard(name, _) => self.whole_row(&super::from::last_name(name)),
+            Syntax::Value(value) if let ast::Value::Placeholder(name) = &value.value => self.parameter(name),
             Syntax::Value(value) => literal(&value.value),
             Syntax::CompoundFieldAccess { root, access_chain } => self.access(root, access_chain),
             Syntax::UnaryOp { op, expr } => self.unary(*op, expr),
@@ -141,6 +143,9 @@ impl<'a> Binder<'a> {
             Syntax::Tuple(items) => {
                 let values = self.expressions(items)?;
                 self.anonymous_row(values)
+            }
+            Syntax::Collate { expr, collation } if super::from::last_name(collation) == "DEFAULT" => {
+                self.expression(expr)
             }
             Syntax::Collate { expr, collation }
                 if ["C", "POSIX", "UCS_BASIC"].contains(&&*super::from::last_name(collation)) =>
@@ -339,6 +344,14 @@ impl<'a> Binder<'a> {
 
     /// Also binds `value->name`, which `tokens` has made a subscript.
     fn subscript(&mut self, value: Typed, index: &'a ast::Expr) -> Bound<Typed> {
+        if is_vector(&value) {
+            let array = self.as_array(value)?;
+            let operands = vec![self.index(index)?, Typed::integer(1)];
+            let Some(SqlType::Array(element)) = array.kind.clone() else {
+                return error("a vector is no array");
+            };
+            return self.call(internal::SUBSCRIPT, vec![array, self.resolved("+", operands)?], *element);
+        }
         let marker = if let ast::Expr::Value(marker) = index { Some(&marker.value) } else { None };
         let (index, result) = match (marker, value.settled_kind()) {
             (

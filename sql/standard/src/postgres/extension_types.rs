@@ -41,6 +41,7 @@ impl Binder<'_> {
         name: &'n str,
         mut arguments: Vec<Typed>,
     ) -> Bound<(&'n str, Vec<Typed>)> {
+        arguments = arguments.into_iter().map(|argument| self.as_array(argument)).collect::<Bound<_>>()?;
         let Some(first) = arguments.first() else { return Ok((name, arguments)) };
         if has_type(first, HSTORE) && ["->", "?", "?|", "?&"].contains(&name) {
             arguments[0] = self.convert(first.clone(), &SqlType::JSONB)?;

@@ -112,6 +112,10 @@ impl<'a> Binder<'a> {
                         let columns = renamed(rows.columns, Some(definition))?;
                         self.derived(Rows { columns, ..rows }, &definition.name.value, alias.as_ref())
                     }
+                    None if name.0.len() == 1 && self.needs_schema(&last_name(name)) => error(format!(
+                        "relation \"{}\" does not exist; search_path does not have the schema public",
+                        field_name(&last_name(name))
+                    )),
                     None => self.source(&TableReference::bare(last_name(name)), alias.as_ref()),
                 }
             }
@@ -132,6 +136,11 @@ impl<'a> Binder<'a> {
             }
             other => unsupported(format_args!("{other} in FROM")),
         }
+    }
+
+    fn needs_schema(&self, name: &str) -> bool {
+        let source = self.environment.catalog.source(name);
+        self.environment.query.bindings.needs_schemas && source.is_some_and(|source| !source.is_in_memory())
     }
 
     fn derived(&mut self, rows: Rows, name: &str, alias: Option<&TableAlias>) -> Bound<Relation> {
@@ -173,7 +182,7 @@ impl<'a> Binder<'a> {
             values
                 .push(Expr::Column(Column::new(Some(reference.clone()), &*declared.name)).alias(&column.id));
             columns.push(NamedColumn {
-                is_hidden: is_pseudo(&declared.name),
+                is_hidden: is_pseudo(&declared.name) || source.is_hidden(&declared.name),
                 ..NamedColumn::new(&declared.name, column)
             });
         }

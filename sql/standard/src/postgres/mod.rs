@@ -10,6 +10,7 @@
 //! * Expressions: `expressions`, `comparisons`, `casts`, `subqueries`, `calls`, `special_calls`, `aggregates`, `sums`
 //!   and `windows`. `typed` converts them between types, and `column_names` names them. `extension_types` has the calls
 //!   on `citext` and `hstore`, and `foreign` calls the functions that Postgres does not have.
+//! * Only batch queries have `parameters`, `recursion`, and the `system_types` of the catalog.
 //! * `function` and `numeric_sum` are the adapters for DataFusion.
 
 mod aggregates;
@@ -26,8 +27,10 @@ mod function;
 mod grouping;
 mod joins;
 mod numeric_sum;
+mod parameters;
 mod parser;
 mod query;
+mod recursion;
 mod row_order;
 mod scope;
 mod select;
@@ -35,6 +38,7 @@ mod special_calls;
 mod spelling;
 mod subqueries;
 mod sums;
+mod system_types;
 mod table_functions;
 mod tokens;
 mod typed;
@@ -44,5 +48,5 @@ pub(crate) use binder::{Environment, bind};
 pub use function::PostgresFunction;
 pub use numeric_sum::NUMERIC_SUM;
 pub(crate) use numeric_sum::numeric_sum;
-pub(crate) use parser::{Grammar, UnicodeTables};
-pub(crate) use tokens::with_postgres_tokens;
+pub(crate) use parser::{Grammar, TableNames};
+pub(crate) use tokens::{folded, with_postgres_tokens};

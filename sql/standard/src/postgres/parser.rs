@@ -4,7 +4,7 @@
 use std::any::TypeId;
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{Expr, Ident, ObjectNamePart, Query, TableFactor};
+use datafusion::sql::sqlparser::ast::{Expr, Ident, ObjectNamePart, Query, TableAlias, TableFactor};
 use datafusion::sql::sqlparser::dialect::{Dialect, PostgreSqlDialect, Precedence};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
@@ -12,6 +12,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use crate::syntax_pass::SyntaxPass;
 
+pub(super) const INFORMATION_SCHEMA: &str = "INFORMATION_SCHEMA";
 const POSTGRES: PostgreSqlDialect = PostgreSqlDialect {};
 
 /// Unlike sqlparser's dialect, it does not try each argument of a call as a name, which takes exponential time.
@@ -77,6 +78,7 @@ impl Dialect for Grammar {
                 | Token::EscapedStringLiteral(_)
                 | Token::DollarQuotedString(_)
                 | Token::Number(..)
+                | Token::Placeholder(_)
                 | Token::LParen
         );
         (parser.peek_keyword(Keyword::INTERVAL) && !has_value)
@@ -115,8 +117,10 @@ impl Dialect for Grammar {
     );
 }
 
-/// Folds the letters outside ASCII in the unquoted names of tables, as the statements that create them do.
-pub(crate) struct UnicodeTables;
+/// Gives each table the name that the catalog has. The letters outside ASCII in an unquoted name are folded, as the statements
+/// that create tables do. The name of the database is removed, and so is the schema `pg_catalog`. A table of
+/// `information_schema` has its schema within its name.
+pub(crate) struct TableNames;
 
 fn fold_letters(name: &mut Ident) {
     if name.quote_style.is_none() {
@@ -124,7 +128,7 @@ fn fold_letters(name: &mut Ident) {
     }
 }
 
-impl SyntaxPass for UnicodeTables {
+impl SyntaxPass for TableNames {
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<String> {
         for table in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
             fold_letters(&mut table.alias.name);
@@ -133,10 +137,29 @@ impl SyntaxPass for UnicodeTables {
     }
 
     fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<String> {
-        if let TableFactor::Table { name, .. } = factor
-            && let Some(ObjectNamePart::Identifier(last)) = name.0.last_mut()
-        {
-            fold_letters(last);
+        let TableFactor::Table { name, alias, args: None, .. } = factor else {
+            return ControlFlow::Continue(());
+        };
+        if name.0.len() == 3 {
+            name.0.remove(0);
+        }
+        let schema =
+            name.0.iter().rev().nth(1).and_then(ObjectNamePart::as_ident).map(|schema| schema.value.clone());
+        let Some(ObjectNamePart::Identifier(last)) = name.0.last_mut() else {
+            return ControlFlow::Continue(());
+        };
+        fold_letters(last);
+        if schema.as_deref() == Some(INFORMATION_SCHEMA) {
+            alias.get_or_insert_with(|| TableAlias {
+                explicit: true,
+                name: last.clone(),
+                columns: Vec::new(),
+                at: None,
+            });
+            last.value = format!("{INFORMATION_SCHEMA}.{}", last.value);
+        }
+        if matches!(schema.as_deref(), Some(INFORMATION_SCHEMA | "PG_CATALOG")) {
+            name.0.remove(0);
         }
         ControlFlow::Continue(())
     }

@@ -135,13 +135,11 @@ impl<'a> Binder<'a> {
         let mut visible = self.common_tables.iter().take(visible_count);
         let position = visible.rposition(|table| table.definition.alias.name.value == name)?;
         let CommonTable { definition, depth, is_recursive } = self.common_tables[position];
-        if is_recursive
+        let reads_itself = is_recursive
             && crate::syntax_pass::table_names(&mut definition.query.clone())
                 .iter()
-                .any(|table| table == name)
-        {
-            return Some(unsupported("WITH RECURSIVE").at(definition));
-        }
+                .any(|table| table == name);
+        let table = self.common_tables[position];
         let later_tables = self.common_tables.split_off(position);
         let inner_levels = self.levels.split_off(depth);
         let outer_zone = self.literal_zone.clone();
@@ -149,14 +147,18 @@ impl<'a> Binder<'a> {
             self.literal_zone =
                 view.time_zone.as_deref().and_then(TimeZone::of_setting).unwrap_or(TimeZone::UTC);
         }
-        let rows = self.query(&definition.query);
+        let rows = if reads_itself {
+            self.recursive_table(table).at(definition)
+        } else {
+            self.query(&definition.query)
+        };
         self.literal_zone = outer_zone;
         self.levels.extend(inner_levels);
         self.common_tables.extend(later_tables);
         Some(rows.map(|rows| (rows, &definition.alias)))
     }
 
-    fn body(&mut self, body: &'a SetExpr) -> Bound<Rows> {
+    pub(super) fn body(&mut self, body: &'a SetExpr) -> Bound<Rows> {
         match body {
             SetExpr::Select(select) => self.select(select, &[]),
             SetExpr::Query(query) => self.query(query),
@@ -254,11 +256,20 @@ impl<'a> Binder<'a> {
         if width == 0 || rows.iter().any(|row| row.len() != width) {
             return error("VALUES lists must all be the same length");
         }
+        // Each value of `INSERT .. VALUES` is converted for its column, whatever the other rows have.
+        let is_inserted = self.environment.query.is_values(values);
+        let assigned = if is_inserted { &self.environment.query.bindings.assigned[..] } else { &[] };
         let mut columns = Vec::new();
         let mut cells: Vec<Vec<Expr>> = vec![Vec::new(); rows.len()];
         for position in 0..width {
-            let (values, kind) =
-                self.unify(rows.iter().map(|row| row[position].clone()).collect(), "VALUES")?;
+            let mut values: Vec<Typed> = rows.iter().map(|row| row[position].clone()).collect();
+            if let Some(column) = assigned.get(position) {
+                values = values
+                    .into_iter()
+                    .map(|value| self.assigned_value(value, column))
+                    .collect::<Bound<_>>()?;
+            }
+            let (values, kind) = self.unify(values, "VALUES")?;
             let name = format!("COLUMN{}", position + 1);
             columns.push(NamedColumn::new(&name, self.new_column(&name, kind)));
             cells.iter_mut().zip(values).for_each(|(row, value)| row.push(value.expr));
@@ -277,7 +288,12 @@ impl<'a> Binder<'a> {
         Ok(Rows { plan, columns, order: RowOrder::by_number(&number, OrderUse::Result) })
     }
 
-    fn set_operation(&mut self, inputs: [Rows; 2], operator: SetOperator, is_all: bool) -> Bound<Rows> {
+    pub(super) fn set_operation(
+        &mut self,
+        inputs: [Rows; 2],
+        operator: SetOperator,
+        is_all: bool,
+    ) -> Bound<Rows> {
         let [left, right] = inputs;
         if left.columns.len() != right.columns.len() {
             return error(format!("each {operator} query must have the same number of columns"));

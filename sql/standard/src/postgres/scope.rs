@@ -9,6 +9,10 @@ use super::binder::{Binder, Bound, PlanColumn, Positioned, error};
 use super::spelling::{catalog_name, means, spelled};
 use super::typed::Typed;
 
+const SCHEMAS: [&str; 3] = ["PUBLIC", "PG_CATALOG", super::parser::INFORMATION_SCHEMA];
+/// The functions without parentheses that are parsed as names.
+const CONNECTION_WORDS: [&str; 3] = ["CURRENT_ROLE", "CURRENT_SCHEMA", "USER"];
+
 /// A column under the name that the query gives it.
 #[derive(Debug, Clone)]
 pub(super) struct NamedColumn {
@@ -203,7 +207,7 @@ impl<'a> Binder<'a> {
     pub(super) fn named(&mut self, names: &[Ident]) -> Bound<Typed> {
         let is_range = |name: &Ident| self.range(&name.value).is_some();
         let (value, fields) = match names {
-            [schema, range, name, fields @ ..] if schema.value == "PUBLIC" && is_range(range) => {
+            [schema, range, name, fields @ ..] if SCHEMAS.contains(&&*schema.value) && is_range(range) => {
                 (self.qualified(&range.value, name)?, fields)
             }
             [range, name, fields @ ..] if is_range(range) => (self.qualified(&range.value, name)?, fields),
@@ -244,6 +248,9 @@ impl<'a> Binder<'a> {
             return self.copy(&typed).map(Some);
         }
         match self.range(name) {
+            None if CONNECTION_WORDS.contains(&name) => {
+                self.scalar_call(&name.to_lowercase(), Vec::new()).map(Some)
+            }
             None => Ok(None),
             Some((range, depth)) if range.is_scalar => {
                 Ok(Some(self.reference(&range.columns[0].column, depth)))

@@ -67,6 +67,7 @@ impl Projection {
 /// Finds the item that a number or a bare name in `ORDER BY` or `GROUP BY` refers to.
 pub(super) fn referenced_output(expression: &ast::Expr, outputs: &[Output]) -> Bound<Option<Typed>> {
     match unnested(expression) {
+        ast::Expr::Value(value) if matches!(value.value, ast::Value::Placeholder(_)) => Ok(None),
         ast::Expr::Value(value) => match super::expressions::literal(&value.value)?.constant() {
             Some(Value::Integer(position)) => match usize::try_from(position)
                 .ok()
@@ -202,7 +203,13 @@ impl<'a> Binder<'a> {
         let mut columns = Vec::new();
         for (name, value) in &projection.outputs {
             let column = self.new_column(name, value.settled_kind());
-            values.push((value.clone(), column.clone()));
+            // A placeholder has no type for the plan, but an enclosing query may still give it one.
+            let planned = if value.kind.is_none() {
+                Typed::untyped(value.untyped_text().map(str::to_owned))
+            } else {
+                value.clone()
+            };
+            values.push((planned, column.clone()));
             columns.push(NamedColumn {
                 literal: Some(value.clone()).filter(|value| value.kind.is_none()),
                 ..NamedColumn::new(name, column)

@@ -18,7 +18,7 @@ const PLAIN_NAMES: [&str; 24] = [
 
 /// Returns a name as the catalog has it. The catalog folds to upper case, so `"name"` is the unquoted `name`. It gets
 /// backquotes, which tell it from a name that the query has quoted in upper case.
-fn folded(word: &Word) -> Word {
+pub(crate) fn folded(word: &Word) -> Word {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
     let value = word.value.to_ascii_uppercase();
     match word.quote_style {

@@ -121,6 +121,7 @@ impl Binder<'_> {
 
     /// Converts a value by a cast that is known to exist.
     pub(super) fn convert(&self, typed: Typed, to: &SqlType) -> Bound<Typed> {
+        self.infer_parameter(&typed, to);
         match (&typed.kind, to) {
             (None, _) if let Some(time) = self.relative_time(&typed, to)? => self.convert(time, to),
             (None, _) => {
@@ -172,6 +173,10 @@ impl Binder<'_> {
     pub(super) fn typed_like(&self, typed: Typed, neighbour: &SqlType) -> Bound<Typed> {
         match (typed.untyped_text(), neighbour) {
             _ if typed.kind.is_some() => Ok(typed),
+            // `varchar` is compared as `text`, which a driver can send for either.
+            (None, &SqlType::VARCHAR) if matches!(typed.expr, Expr::Placeholder(_)) => {
+                self.convert(typed, &SqlType::String)
+            }
             (None, _) => self.convert(typed, neighbour),
             (Some(text), SqlType::Decimal { .. }) => Typed::number(text),
             (Some(_), _) => self.narrowed(self.convert(typed, &widened(neighbour))?, neighbour),
@@ -214,6 +219,7 @@ impl Binder<'_> {
     /// Returns an expression whose stored values are ordered as Postgres orders `typed`. With [`KeyNeed::OrderAndEquality`],
     /// they only need to be equal where those are.
     pub(super) fn key(&self, typed: Typed, threshold: KeyNeed) -> Bound<Expr> {
+        let typed = self.as_oid(typed)?;
         match key_need(&typed.settled_kind()) {
             KeyNeed::NoKey => error(format!(
                 "values of type {} cannot be compared, grouped or sorted; cast them to text",

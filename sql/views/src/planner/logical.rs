@@ -25,7 +25,8 @@ use futures_util::FutureExt as _;
 use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::catalog::Catalog;
 use tidemill_sql_standard::{
-    CURRENT_ROWS, PlannedQuery, PlanningBudget, StandardQuery, plan_query, source_columns, source_schema,
+    BatchScope, CURRENT_ROWS, PlannedQuery, PlanningBudget, StandardQuery, plan_query, source_columns,
+    source_schema,
 };
 
 use super::{hidden_subquery, unsupported};
@@ -34,19 +35,19 @@ use crate::Functions;
 /// How often the list of rules is applied. One pass is not enough, because a rule can enable an earlier one.
 const PASSES: usize = 3;
 
-/// Resolves the names and types of a query. `now` is the current time, which a materialized view does not have.
+/// Resolves the names and types of a query. A materialized view has no `batch`.
 pub(super) fn resolve(
     query: StandardQuery,
     catalog: &Catalog,
     functions: &Functions,
-    now: Option<i64>,
+    batch: Option<BatchScope<'_>>,
 ) -> Result<PlannedQuery> {
     let context = SessionContext::new_with_state(functions.state.clone());
     for source in query.sources.iter().filter_map(|name| catalog.source(name)) {
         let table = EmptyTable::new(source_schema(&source_columns(source, &query)));
         context.register_table(TableReference::bare(&*source.name), Arc::new(table))?;
     }
-    let planned = plan_query(&context, query, catalog, &functions.resources, now).now_or_never();
+    let planned = plan_query(&context, query, catalog, &functions.resources, batch).now_or_never();
     planned.ok_or_else(|| internal_datafusion_err!("planning does no I/O"))?
 }
 

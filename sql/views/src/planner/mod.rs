@@ -155,8 +155,8 @@ pub(crate) fn query_columns(
     functions: &UserFunctions,
 ) -> Result<Vec<SelectedColumn>, PlanError> {
     let functions = Functions::new(functions, ViewPlan::VERSION, Arc::default())?;
-    let any_time = Some(0);
-    Ok(logical::resolve(query, catalog, &functions, any_time)?.columns)
+    Ok(logical::resolve(query, catalog, &functions, Some(tidemill_sql_standard::BatchScope::default()))?
+        .columns)
 }
 
 /// Plans a query whose sources exist, and checks that the plan can run.

@@ -88,6 +88,7 @@ const ALLOWED: [(&str, &[&str]); 39] = [
             "tidemill-streams",
         ],
     ),
+    ("tidemill-sql-files", &["tidemill-sql-core"]),
     ("tidemill-sql-postgres", &["tidemill-sql-core"]),
     (
         "tidemill-sql-standard",
@@ -115,6 +116,7 @@ const ALLOWED: [(&str, &[&str]); 39] = [
             "tidemill-http-server",
             "tidemill-registry-client",
             "tidemill-sql-core",
+            "tidemill-sql-files",
             "tidemill-sql-ksql",
             "tidemill-sql-standard",
             "tidemill-sql-views",
@@ -142,6 +144,7 @@ const ALLOWED: [(&str, &[&str]); 39] = [
             "tidemill-connect",
             "tidemill-connectors",
             "tidemill-sql",
+            "tidemill-sql-files",
             "tidemill-console",
             "tidemill-examples",
             "tidemill-schemas",

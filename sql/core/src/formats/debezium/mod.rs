@@ -33,7 +33,7 @@ pub use column_types::{ColumnTypes, fits, read_column_types, write_column_types}
 pub use key_encoding::{ANY_NOTATION, KeyEncoding};
 pub use read::is_unavailable;
 pub(super) use read::{rounded, temporal};
-pub use schema::{field_name, infer_columns, is_upper_case, unquoted_name};
+pub use schema::{field_name, infer_columns, is_upper_case, sql_name, unquoted_name};
 pub use shape::RecordShape;
 pub(super) use write::zoned_text;
 

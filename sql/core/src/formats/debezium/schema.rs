@@ -131,7 +131,7 @@ impl ConnectSchema {
 
 /// Upper-cases names that need no quotes in Postgres, so that they need none in SQL either. Names of system
 /// columns, such as `rowtime`, keep their case.
-pub(super) fn sql_name(name: &str) -> String {
+pub fn sql_name(name: &str) -> String {
     let folded = name.to_ascii_uppercase();
     if name.chars().any(char::is_uppercase) || is_system(&folded) { name.to_owned() } else { folded }
 }

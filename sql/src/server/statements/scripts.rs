@@ -1,0 +1,98 @@
+//! Executes the scripts of `/ksql` that change the rows of a table that SQL owns.
+//!
+//! Such a statement depends on the rows that the earlier ones leave, so it cannot be validated before them. The statements of
+//! its script therefore run one at a time, as do those of a script that creates such a table.
+
+use std::sync::Arc;
+
+use tidemill_sql_ksql::ast::Statement;
+use tidemill_sql_ksql::parser::{split_statements, substitute, token_texts};
+use tidemill_sql_standard::DataChange;
+
+use super::executor::{ExecutedRequest, StatementExecutor};
+use super::settings;
+use crate::responses::{CommandStatus, CurrentStatus, Entity, StatementResponse};
+use crate::server::changes::TableChanges;
+use crate::server::request::{Request, RequestError};
+
+fn creates_owned_table(statement: &str) -> bool {
+    let tokens = token_texts(statement);
+    let has = |position: usize, word: &str| {
+        tokens.get(position).is_some_and(|(_, token)| token.eq_ignore_ascii_case(word))
+    };
+    has(0, "CREATE")
+        && has(1, "TABLE")
+        && !(0..tokens.len())
+            .any(|position| has(position, "AS") || has(position, "WITH") && has(position + 1, "("))
+}
+
+impl StatementExecutor {
+    /// As [`Self::execute`], and also for `UPDATE`, `DELETE` and the other changes of rows.
+    pub(crate) fn execute_script(&self, request: &Request) -> Result<ExecutedRequest, RequestError> {
+        let is_change =
+            |statement: &str| TableChanges::is_change(statement, self.commands.current().catalog());
+        let script =
+            substitute(&request.text, self.commands.session(request).variables()).unwrap_or_default();
+        let statements = split_statements(&script);
+        if !statements.iter().any(|statement| is_change(statement) || creates_owned_table(statement))
+            || statements.len() == 1 && !is_change(statements[0])
+        {
+            return self.execute(request);
+        }
+        let mut request = request.clone();
+        let mut all =
+            ExecutedRequest { responses: Vec::new(), warnings: std::mem::take(&mut request.warnings) };
+        for statement in statements {
+            request.text = statement.to_owned();
+            if is_change(statement) {
+                all.responses.push(self.change(&request)?);
+                continue;
+            }
+            let executed = self.execute(&request)?;
+            all.responses.extend(executed.responses);
+            all.warnings.extend(executed.warnings);
+            let current = self.commands.current();
+            for parsed in current.parsed(statement).map(|(_, statements)| statements).unwrap_or_default() {
+                if matches!(parsed.statement, Statement::SetProperty { .. } | Statement::UnsetProperty(_)) {
+                    settings::apply(&mut request.properties, &parsed.statement, current.properties())?;
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns why a statement cannot be parsed.
+    pub(crate) fn syntax_error(&self, request: &Request) -> Option<String> {
+        let session = self.commands.session(request);
+        let ksql_error = session.parsed(&request.text).err()?.0;
+        match token_texts(&request.text).first().map(|(_, verb)| verb.to_ascii_uppercase()).as_deref() {
+            Some("INSERT" | "UPDATE" | "DELETE" | "TRUNCATE") => {
+                DataChange::read(&request.text, session.query_settings_for_postgres(), session.catalog())
+                    .err()
+                    .map(|error| error.to_string())
+            }
+            _ => Some(ksql_error),
+        }
+    }
+
+    fn change(&self, request: &Request) -> Result<StatementResponse, RequestError> {
+        if let Some(after) = request.after {
+            self.commands.wait_for(after)?;
+        }
+        let request = &Request { tally: Arc::default(), ..request.clone() };
+        let change = self.changes.read(request)?;
+        if change.returning.is_some() {
+            return Err(RequestError::BadRequest(
+                "RETURNING is not supported over REST; use the Postgres port".to_owned(),
+            ));
+        }
+        let outcome = self.changes.execute(&change, request)?;
+        let status = CurrentStatus {
+            command_id: format!("table/{}/write", change.table.name),
+            command_status: CommandStatus::done(outcome.tag, None),
+            command_sequence_number: None,
+        };
+        Ok(StatementResponse::new(&request.text, Entity::CurrentStatus(status))
+            .with_warnings(request.tally.warnings()))
+    }
+}
