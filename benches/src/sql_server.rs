@@ -35,7 +35,7 @@ const MARKERS: i64 = 4;
 /// A running server. Dropping it kills it.
 pub(crate) struct SqlServer {
     child: Child,
-    address: String,
+    pub(crate) address: String,
     service: String,
     state: PathBuf,
     admin: BlockingAdmin,

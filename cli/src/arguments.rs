@@ -28,6 +28,10 @@ pub(crate) enum OutputFormat {
     Json,
     /// One JSON object per line
     Jsonl,
+    /// CSV with a header; text that a spreadsheet would evaluate gets an apostrophe
+    Csv,
+    /// CSV with a header, and all text unchanged
+    CsvExact,
 }
 
 /// The `--output` option.

@@ -106,6 +106,7 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     let mut sql_keys = server_keys(sql_listen)?;
     sql_keys.insert("ksql.connect.url".to_owned(), local(&worker.url()));
     sql_keys.insert("tidemill.postgres.listener".to_owned(), arguments.postgres_address().to_owned());
+    sql_keys.extend(secured.as_ref().map(Secured::postgres_login));
     sql_keys.extend(registry_keys.into_iter().map(|(key, value)| (format!("ksql.{key}"), value)));
     let sql = start_sql(&bootstrap_servers, data_dir, sql_listen, sql_keys)?;
     let admin = secured.as_ref().map(Secured::client).transpose()?.unwrap_or_default();

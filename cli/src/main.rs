@@ -13,6 +13,7 @@ mod connection;
 mod connector;
 mod console;
 mod consume;
+mod csv_output;
 mod demo;
 mod dev;
 mod drawing;
@@ -20,6 +21,7 @@ mod group;
 mod health;
 mod hint;
 mod interrupt;
+mod load;
 mod logging;
 mod output;
 mod produce;
@@ -101,6 +103,8 @@ enum Command {
     Streams(streams::StreamsArguments),
     /// Open a SQL shell, or start a ksqlDB-compatible server
     Sql(sql::SqlArguments),
+    /// Create a stream or table from a CSV, TSV or JSON Lines file
+    Load(load::LoadArguments),
     /// Run a broker, a Schema Registry, a Connect worker and a SQL server in one process, with sample data
     Dev(dev::DevArguments),
     /// Check that the cluster responds, every partition has a leader and no disk is full
@@ -147,6 +151,7 @@ fn main() -> ExitCode {
         Command::Quota(arguments) => quota::run(&arguments),
         Command::Streams(arguments) => streams::run(&arguments),
         Command::Sql(arguments) => sql::run(&arguments),
+        Command::Load(arguments) => load::run(&arguments),
         Command::Dev(arguments) => dev::run(&arguments),
         Command::Health(arguments) => health::run(&arguments),
         Command::Demo(arguments) => demo::run(&arguments),

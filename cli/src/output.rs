@@ -1,4 +1,4 @@
-//! Prints rows as a table, JSON or JSON lines, and formats numbers, warnings and errors.
+//! Prints rows as a table, JSON, JSON lines or CSV, and formats numbers, warnings and errors.
 
 use std::fmt::Display;
 use std::io::{self, Write};
@@ -7,7 +7,7 @@ use comfy_table::{ContentArrangement, Table, presets};
 use serde::Serialize;
 
 use crate::arguments::OutputFormat;
-use crate::hint;
+use crate::{csv_output, hint};
 
 /// A row of tabular output.
 pub(crate) trait Row: Serialize {
@@ -21,7 +21,7 @@ pub(crate) trait Row: Serialize {
 /// Prints `rows` to stdout in `format`.
 pub(crate) fn print<R: Row>(rows: &[R], format: OutputFormat) -> anyhow::Result<()> {
     let text = match format {
-        OutputFormat::Table => table(rows),
+        OutputFormat::Table | OutputFormat::Csv | OutputFormat::CsvExact => listing(rows, format),
         OutputFormat::Json => format!("{}\n", serde_json::to_string_pretty(rows)?),
         OutputFormat::Jsonl => {
             let lines: Result<Vec<String>, _> = rows.iter().map(serde_json::to_string).collect();
@@ -37,6 +37,15 @@ pub(crate) fn write(text: &(impl AsRef<[u8]> + ?Sized)) -> anyhow::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
         result => Ok(result?),
     }
+}
+
+/// Formats rows as CSV if `format` says so, and otherwise as a table.
+pub(crate) fn listing<R: Row>(rows: &[R], format: OutputFormat) -> String {
+    if !matches!(format, OutputFormat::Csv | OutputFormat::CsvExact) {
+        return table(rows);
+    }
+    let lines = rows.iter().map(|row| csv_output::line(format, row.cells().into_iter().map(Some)));
+    csv_output::header(format, R::TITLES) + &lines.collect::<String>()
 }
 
 pub(crate) fn table<R: Row>(rows: &[R]) -> String {

@@ -1,6 +1,7 @@
 //! `tidemill produce`: one record for each line of stdin, or one for `--value`.
 
 mod encoding;
+mod key_field;
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, IsTerminal, Read};
@@ -53,6 +54,9 @@ pub(crate) struct ProduceArguments {
     /// Split each line into key and value at the first occurrence of this separator; blank lines are skipped
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["key", "value"])]
     key_separator: Option<String>,
+    /// Take the key from this member of each JSON value; `a.b` is a member of a member. Blank lines are skipped
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["key", "key_separator"])]
+    key_field: Option<String>,
     /// Header for all records; repeatable
     #[arg(short = 'H', long = "header", value_name = "NAME=VALUE", value_parser = pair)]
     headers: Vec<Pair>,
@@ -246,14 +250,14 @@ impl<'a> RecordSender<'a> {
             let (key, value) = match &self.arguments.key_separator {
                 // A blank line has neither a key nor a value.
                 Some(_) if line.is_empty() => continue,
-                None if self.values.has_schema() && line.trim_ascii().is_empty() => continue,
+                None if self.reads_json() && line.trim_ascii().is_empty() => continue,
                 Some(separator) => split(&line, separator.as_bytes()).with_context(|| {
                     format!("line {number} does not contain the key separator {separator:?}")
                 })?,
                 None => (None, line.as_slice()),
             };
             let sent = self.send(Some(Bytes::copy_from_slice(value)), key.map(Bytes::copy_from_slice));
-            match self.keys.has_schema() || self.values.has_schema() {
+            match self.keys.has_schema() || self.reads_json() {
                 true => sent.with_context(|| format!("line {number}"))?,
                 false => sent?,
             }
@@ -264,7 +268,15 @@ impl<'a> RecordSender<'a> {
         Ok(())
     }
 
+    fn reads_json(&self) -> bool {
+        self.values.has_schema() || self.arguments.key_field.is_some()
+    }
+
     fn send(&self, value: Option<Bytes>, key: Option<Bytes>) -> anyhow::Result<()> {
+        let key = match (&self.arguments.key_field, &value) {
+            (Some(name), Some(value)) => Some(key_field::key_of(value, name, self.keys.has_schema())?),
+            _ => key,
+        };
         let key = self.keys.encode(key.or_else(|| self.arguments.key.clone().map(Bytes::from)))?;
         let value = self.values.encode(value)?;
         let size = key.as_ref().map_or(0, Bytes::len) + value.as_ref().map_or(0, Bytes::len);

@@ -239,6 +239,9 @@ fn print(
         OutputFormat::Table => readable(definition),
         OutputFormat::Json => serde_json::to_string_pretty(details)? + "\n",
         OutputFormat::Jsonl => serde_json::to_string(details)? + "\n",
+        OutputFormat::Csv | OutputFormat::CsvExact => {
+            anyhow::bail!("a schema has no rows for CSV; use -o json")
+        }
     })
 }
 

@@ -4,6 +4,7 @@ mod brokers;
 mod cluster;
 mod connect;
 mod fetch;
+mod file_load;
 mod idle_partitions;
 mod life;
 mod many;
@@ -46,6 +47,7 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
     ("sql start", sql_start::measure),
     ("sql schemas", schemas::measure),
     ("sql lookups", sql_load::measure),
+    ("sql files", file_load::measure),
     ("connect", connect::measure),
     ("sources", source::measure),
     ("sinks", sink::measure),
@@ -57,7 +59,7 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
 ];
 
 /// The groups, and the rows of other groups, that a run without `BENCH_ROWS` has.
-const STANDARD: [&str; 18] = [
+const STANDARD: [&str; 21] = [
     "broker/produce 100 B, acks=all",
     "broker/produce 1 KiB, acks=all",
     "broker/produce 1 KiB, synced",
@@ -71,6 +73,9 @@ const STANDARD: [&str; 18] = [
     "streams/pause when an instance joins",
     "nexmark",
     "sql/latency of a stateless query",
+    "sql/load a file into a stream",
+    "sql/load a file into a table with a key",
+    "sql/load a file four times as large",
     "cdc/snapshot",
     "cdc/latency at 5,000 changes/s",
     "cdc/Postgres sink",

@@ -1,4 +1,4 @@
-//! Formats consumed records as table rows, a JSON array, JSON lines or with a template.
+//! Formats consumed records as table rows, a JSON array, JSON lines, CSV or with a template.
 
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
@@ -10,7 +10,9 @@ use tidemill_registry_client::wire::{apparent_id, schema_header};
 use super::decoding::{Decoded, Decoder};
 use super::template::Template;
 use crate::arguments::OutputFormat;
-use crate::{output, timestamp};
+use crate::{csv_output, output, timestamp};
+
+const CSV_TITLES: [&str; 7] = ["topic", "partition", "offset", "timestamp", "key", "value", "headers"];
 
 /// A record in JSON. Keys and values that were not decoded are strings if they are valid UTF-8, otherwise
 /// `{"hex": ".."}`.
@@ -99,6 +101,12 @@ impl Printer {
                 self.text += &serde_json::to_string(&row(batch, record, &decoded)?)?;
                 self.text.push('\n');
             }
+            OutputFormat::Csv | OutputFormat::CsvExact => {
+                if first {
+                    self.text += &csv_output::header(self.format, &CSV_TITLES);
+                }
+                self.text += &csv_output::line(self.format, csv_cells(batch, record, &decoded)?);
+            }
         }
         Ok(())
     }
@@ -116,7 +124,12 @@ impl Printer {
         match self.format {
             OutputFormat::Json if self.first => "[]\n".to_owned(),
             OutputFormat::Json => "\n]\n".to_owned(),
-            OutputFormat::Table | OutputFormat::Jsonl => String::new(),
+            OutputFormat::Csv | OutputFormat::CsvExact if self.first => {
+                csv_output::header(self.format, &CSV_TITLES)
+            }
+            OutputFormat::Table | OutputFormat::Jsonl | OutputFormat::Csv | OutputFormat::CsvExact => {
+                String::new()
+            }
         }
     }
 }
@@ -153,6 +166,27 @@ fn row<'a>(
         value: part(&decoded.value, record.value)?,
         headers: record.headers.clone().map(|found| header((found.key, found.value))).collect(),
     })
+}
+
+/// Bytes that are not UTF-8 are written as a `bytea`, and the headers as JSON.
+fn csv_cells(
+    batch: &ConsumedBatch,
+    record: &RecordRef<'_>,
+    decoded: &Decoded,
+) -> serde_json::Result<[Option<String>; 7]> {
+    let text = |bytes: &[u8]| {
+        str::from_utf8(bytes).map_or_else(|_| format!("\\x{}", hex::encode(bytes)), str::to_owned)
+    };
+    let headers = row(batch, record, decoded)?.headers;
+    Ok([
+        Some(batch.topic().to_string()),
+        Some(batch.partition().to_string()),
+        Some(record.offset.to_string()),
+        (record.timestamp >= 0).then(|| timestamp::format(record.timestamp)),
+        record.key.map(text),
+        record.value.map(text),
+        (!headers.is_empty()).then(|| serde_json::to_string(&headers)).transpose()?,
+    ])
 }
 
 fn json_of(bytes: Option<&[u8]>) -> Value {

@@ -112,6 +112,11 @@ impl Secured {
         Ok(keys)
     }
 
+    /// Returns the key with which the admin logs in to the Postgres port by SCRAM.
+    pub(super) fn postgres_login(&self) -> (String, String) {
+        (format!("tidemill.postgres.password.{ADMIN}"), self.password.clone())
+    }
+
     fn stored_password(&self) -> anyhow::Result<String> {
         let file = self.client_file();
         let entry =

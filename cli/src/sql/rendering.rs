@@ -8,31 +8,33 @@ use tidemill_sql::responses::{
 
 use super::request::ReceivedResponse;
 use crate::arguments::OutputFormat;
-use crate::output::{Row, aligned, or_dash, printable, table};
+use crate::output::{Row, aligned, listing, or_dash, printable};
 
 /// Formats one response entity. The JSON formats, and an entity without a text form, show what the server sent.
 pub(super) fn entity(response: &ReceivedResponse, format: OutputFormat) -> String {
     let indented = || format!("{:#}\n", response.json);
     match format {
-        OutputFormat::Table => text(&response.parsed.entity).unwrap_or_else(indented),
+        OutputFormat::Table | OutputFormat::Csv | OutputFormat::CsvExact => {
+            text(&response.parsed.entity, format).unwrap_or_else(indented)
+        }
         OutputFormat::Json => indented(),
         OutputFormat::Jsonl => format!("{}\n", response.json),
     }
 }
 
-fn text(entity: &Entity) -> Option<String> {
+fn text(entity: &Entity, format: OutputFormat) -> Option<String> {
     Some(match entity {
-        Entity::Streams { streams: sources } | Entity::Tables { tables: sources } => table(sources),
-        Entity::Views { views } => table(views),
-        Entity::MaterializedViews { views } => table(views),
-        Entity::Queries { queries } => table(queries),
-        Entity::KafkaTopics { topics } => table(topics),
+        Entity::Streams { streams: sources } | Entity::Tables { tables: sources } => listing(sources, format),
+        Entity::Views { views } => listing(views, format),
+        Entity::MaterializedViews { views } => listing(views, format),
+        Entity::Queries { queries } => listing(queries, format),
+        Entity::KafkaTopics { topics } => listing(topics, format),
         Entity::KafkaTopicsExtended { topics } => extended_topics(topics),
-        Entity::FunctionNames { functions } => table(functions),
-        Entity::Properties(list) => table(&list.properties),
-        Entity::Variables { variables } => table(variables),
-        Entity::ConnectorList { connectors } => table(connectors),
-        Entity::ConnectorPluginsList { plugins } => table(plugins),
+        Entity::FunctionNames { functions } => listing(functions, format),
+        Entity::Properties(list) => listing(&list.properties, format),
+        Entity::Variables { variables } => listing(variables, format),
+        Entity::ConnectorList { connectors } => listing(connectors, format),
+        Entity::ConnectorPluginsList { plugins } => listing(plugins, format),
         Entity::TypeList(list) => {
             let rows = list.types.iter().map(|(name, schema)| vec![printable(name), sql_type(schema)]);
             aligned(&["NAME", "TYPE"], rows)

@@ -9,7 +9,9 @@ use anyhow::Context;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use tidemill_http::{Client, Method, Request, Response, Timeouts};
-use tidemill_sql::responses::{ErrorBody, QueryFrame, StatementResponse, from_json};
+use tidemill_sql::responses::{
+    ErrorBody, LoadRequest, LoadResponse, QueryFrame, StatementResponse, from_json,
+};
 
 use super::refusal;
 use crate::hint::{StatementError, Unreachable};
@@ -45,7 +47,7 @@ pub(super) enum Part {
 pub(crate) struct ReceivedResponse {
     /// All that the server sent, including the members that this release does not know.
     pub(super) json: Json,
-    pub(super) parsed: StatementResponse,
+    pub(crate) parsed: StatementResponse,
 }
 
 impl From<Json> for ReceivedResponse {
@@ -68,6 +70,13 @@ pub(super) fn header_warnings(response: &Response) -> impl Iterator<Item = &str>
 }
 
 impl Settings {
+    pub(crate) fn of_postgres() -> Self {
+        Self {
+            properties: BTreeMap::from([("tidemill.dialect".to_owned(), "postgres".to_owned())]),
+            ..Self::default()
+        }
+    }
+
     fn request(&self, statement: &str) -> Json {
         json!({
             "ksql": statement, "streamsProperties": self.properties, "sessionVariables": self.variables,
@@ -121,6 +130,14 @@ impl SqlClient {
             header_warnings(&answer).for_each(|warning| crate::output::warn(&warning));
         }
         Ok(entities.into_iter().map(ReceivedResponse::from).collect())
+    }
+
+    /// Writes rows in the text format of `COPY`. Without rows, it only describes their columns.
+    pub(crate) fn load(&self, head: &LoadRequest, rows: &[u8]) -> anyhow::Result<LoadResponse> {
+        let body = [serde_json::to_string(head)?.as_bytes(), b"\n", rows].concat();
+        let request = self.client.request(Method::POST, &format!("{}/load", self.url));
+        let text = self.send(request.body("application/octet-stream", body), "")?.text();
+        serde_json::from_str(&text.with_context(|| self.unreachable())?).with_context(|| self.unreachable())
     }
 
     /// Submits a `SET` statement for validation and prints the server's warnings. Returns true if there were
@@ -202,7 +219,10 @@ impl SqlClient {
     }
 
     fn post(&self, path: &str, statement: &str, request: &Json) -> anyhow::Result<Response> {
-        let post = self.json_request(path, request);
+        self.send(self.json_request(path, request), statement)
+    }
+
+    fn send(&self, post: Request, statement: &str) -> anyhow::Result<Response> {
         let answer = post.header("Accept", KSQL_JSON).header("Tidemill-Warnings", "inline").send();
         let mut answer = answer.with_context(|| self.unreachable())?;
         if answer.status.is_success() {

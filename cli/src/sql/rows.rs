@@ -6,6 +6,7 @@ use tidemill_sql::responses::{QueryFrame, Row, SchemaHeader};
 use super::live_table::LiveTable;
 use super::request::Part;
 use crate::arguments::OutputFormat;
+use crate::csv_output;
 use crate::output::{aligned, printable};
 
 /// Minimum column width for streamed rows.
@@ -22,6 +23,11 @@ enum RowLayout {
     Array,
     /// A line with an object for each row.
     Objects,
+    Csv {
+        format: OutputFormat,
+        /// Whether a last column tells the deleted rows of a table from the others.
+        marks_deletes: bool,
+    },
 }
 
 /// Incremental formatter for the result of one query.
@@ -42,6 +48,7 @@ impl RowFormatter {
             OutputFormat::Table => RowLayout::Table(Vec::new()),
             OutputFormat::Json => RowLayout::Array,
             OutputFormat::Jsonl => RowLayout::Objects,
+            OutputFormat::Csv | OutputFormat::CsvExact => RowLayout::Csv { format, marks_deletes: is_push },
         };
         Self { form, is_live, query_id: String::new(), names: Vec::new(), count: 0 }
     }
@@ -90,17 +97,27 @@ impl RowFormatter {
             RowLayout::Table(rows) => aligned(&self.names, rows),
             RowLayout::Array if self.count == 0 => "[]\n".to_owned(),
             RowLayout::Array => "\n]\n".to_owned(),
-            RowLayout::Lines | RowLayout::Live(_) | RowLayout::Objects => String::new(),
+            RowLayout::Lines | RowLayout::Live(_) | RowLayout::Objects | RowLayout::Csv { .. } => {
+                String::new()
+            }
         })
     }
 
     fn begin(&mut self, header: SchemaHeader) -> String {
         self.query_id = header.query_id;
         self.names = column_names(&header.schema);
+        let key_columns = header.key_columns.unwrap_or_default();
+        if let RowLayout::Csv { format, marks_deletes } = &mut self.form {
+            *marks_deletes &= !key_columns.is_empty();
+            let marker = marks_deletes.then(|| "_deleted".to_owned());
+            return csv_output::header(
+                *format,
+                &self.names.iter().map(|name| title(name)).chain(marker).collect::<Vec<_>>(),
+            );
+        }
         if !matches!(self.form, RowLayout::Lines) {
             return String::new();
         }
-        let key_columns = header.key_columns.unwrap_or_default();
         if self.is_live && !key_columns.is_empty() {
             self.form = RowLayout::Live(LiveTable::new(self.names.clone(), key_columns));
             return String::new();
@@ -124,6 +141,13 @@ impl RowFormatter {
                 format!("{}{}", if self.count == 1 { "[\n" } else { ",\n" }, object(&self.names, row))
             }
             RowLayout::Objects => format!("{}\n", object(&self.names, row)),
+            RowLayout::Csv { format, marks_deletes } => {
+                let cells = row
+                    .columns
+                    .iter()
+                    .map(|value| Some(value.get()).filter(|json| *json != "null").map(unquoted));
+                csv_output::line(*format, cells.chain(marks_deletes.then(|| Some(row.tombstone.to_string()))))
+            }
         })
     }
 }
@@ -138,11 +162,24 @@ fn line(titles: &[String], cells: &[String]) -> String {
     cells.join("  ").trim_end().to_owned() + "\n"
 }
 
+fn unquoted(json: &str) -> String {
+    serde_json::from_str(json).unwrap_or_else(|_| json.to_owned())
+}
+
+/// Returns a name as Postgres would show it, so that a loaded file keeps its header.
+fn title(name: &str) -> String {
+    if name.bytes().any(|byte| byte.is_ascii_lowercase()) {
+        name.to_owned()
+    } else {
+        name.to_ascii_lowercase()
+    }
+}
+
 /// Unquotes strings. The values of a deleted row are shown as `<TOMBSTONE>` instead of null, as in ksqlDB.
 fn cells(row: &Row) -> Vec<String> {
     let cell = |text: &str| match text {
         "null" if row.tombstone => "<TOMBSTONE>".to_owned(),
-        _ => printable(&serde_json::from_str::<String>(text).unwrap_or_else(|_| text.to_owned())),
+        _ => printable(&unquoted(text)),
     };
     row.columns.iter().map(|value| cell(value.get())).collect()
 }
@@ -209,6 +246,14 @@ mod tests {
                      one\\n       {\"k\":{\"X\":1}}  1.20\n\
                      two         <TOMBSTONE>  <TOMBSTONE>\n";
         assert_eq!(written(OutputFormat::Table, true), lines);
+    }
+
+    #[test]
+    fn csv_output_has_unquoted_strings_and_empty_nulls() {
+        assert_eq!(
+            written(OutputFormat::Csv, false),
+            "id,a`b,v\n\"one\n\",\"{\"\"k\"\":{\"\"X\"\":1}}\",1.20\ntwo,,\n"
+        );
     }
 
     #[test]
