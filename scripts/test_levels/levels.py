@@ -64,7 +64,7 @@ SYSTEM_RUST_TESTS = [
     ),
 ]
 # The suites of tests/system, longest first.
-SYSTEM_SUITES = ["views", "cluster", "kafka", "security/rest", "cdc", "streams", "registry", "security/broker", "deploy"]
+SYSTEM_SUITES = ["views", "cluster", "kafka", "security/rest", "cdc", "streams", "registry", "security/broker", "clients", "deploy"]
 # These test targets run longest, so they are compiled first.
 LONG_TARGETS = ["cli", "connectors", "sql", "streams"]
 

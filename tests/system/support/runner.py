@@ -25,6 +25,9 @@ def programs(*names: str) -> list[Callable[[], object]]:
 # In these tables, a key applies to the module of that path, or to all modules in the folder of that path.
 TOOLS: dict[str, list[Callable[[], object]]] = {
     "cdc": [tools.psql, tools.elasticsearch],
+    "clients": [tools.psql],
+    "clients/slow_tools.py": [tools.jdbc_classpath, tools.pgx_script, tools.sqlx_script, tools.dbt],
+    "clients/test_tools.py": [tools.node_modules],
     "cluster/faults/slow_faults.py": programs("ip"),
     "cluster/java_client": [tools.kafka_classpath],
     "cluster/slow_kafka_tools.py": [tools.kafka_classpath],
@@ -63,7 +66,7 @@ RUST_PROGRAMS = {
     "streams/test_order_service.py": ["order-service"],
 }
 # The modules of these suites run concurrently, each with its own servers.
-CONCURRENT_SUITES = ["registry", "security/rest", "views"]
+CONCURRENT_SUITES = ["clients", "registry", "security/rest", "views"]
 WORKERS = 3
 # The caller's environment must not supply settings, credentials or addresses. The exceptions configure scripts/.
 FOREIGN_VARIABLE = re.compile(r"(TIDEMILL_(?!TEST_|KAFKA_LIBS)|KAFKA_|KSQL_|PG).*|CLUSTER_ID")

@@ -30,6 +30,7 @@ DEBIAN_PACKAGES = {
 # Debian's releases of these are too old. The user installs them, and scripts/setup checks their versions.
 TOOLCHAIN_PACKAGES = {
     "cc": "gcc",
+    "go": "go",
     "java": "openjdk",
     "javac": "openjdk",
     "mvn": "maven",
@@ -78,17 +79,39 @@ def _announce(name: str, directory: Path) -> None:
     print(f"Installing {name} into {directory}", file=sys.stderr, flush=True)
 
 
-def python_environment() -> Path:
-    requirements = SYSTEM / "requirements.txt"
-    directory = _cache_directory("python", requirements, version=sys.version)
+def _python_packages(name: str, requirements: Path, *options: str) -> Path:
+    directory = _cache_directory(name, requirements, version=sys.version)
     if not (directory / "complete").exists():
         _announce("the Python packages", directory)
         result = _run(sys.executable, "-m", "venv", "--clear", directory)
         if result.returncode != 0:
             raise MissingTool("Python's venv module", "micromamba install -c conda-forge python", result.stdout + result.stderr)
-        _install("a Python package", directory / "bin/pip", "install", "--quiet", "-r", requirements)
+        _install("a Python package", directory / "bin/pip", "install", "--quiet", *options, "-r", requirements)
         (directory / "complete").touch()
     return directory
+
+
+def python_environment() -> Path:
+    return _python_packages("python", SYSTEM / "requirements.txt")
+
+
+def dbt() -> Path:
+    return _python_packages("dbt", SYSTEM / "clients/dbt/requirements.txt", "--no-deps") / "bin/dbt"
+
+
+@functools.cache
+def pgx_script() -> Path:
+    binary = CACHE / "system" / "with-pgx"
+    _install("pgx", program("go"), "build", "-C", SYSTEM / "clients/scripts/pgx", "-buildvcs=false", "-o", binary)
+    return binary
+
+
+@functools.cache
+def sqlx_script() -> Path:
+    directory = CACHE / "system" / "sqlx"
+    manifest = SYSTEM / "clients/scripts/sqlx/Cargo.toml"
+    _install("sqlx", "cargo", "build", "--quiet", "--locked", "--manifest-path", manifest, "--target-dir", directory)
+    return directory / "debug/with-sqlx"
 
 
 @functools.cache
