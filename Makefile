@@ -23,7 +23,7 @@ SEEDS ?= 10000
 STAGE := scripts/stage
 SYSTEM_TESTS := tests/system/run
 # The suites of `make test-slow`. Each is also a target, by default test-SUITE.
-SLOW_SUITES := cluster conformance debezium faults fuzz kafka libraries registry security servers simulate views
+SLOW_SUITES := clients cluster conformance debezium faults fuzz kafka libraries registry security servers simulate views
 SLOW_TARGET_conformance := conformance
 SLOW_TARGET_debezium := compare-debezium
 SLOW_TARGET_faults := faults
@@ -121,7 +121,7 @@ test-system: $(if $(STAGES),setup-test,setup-system) ## Kill loops, other projec
 	@scripts/test system $(if $(wildcard $(CASES)),--cases '$(CASES)') $(if $(STAGES),--only '$(STAGES)') $(if $(JOBS),--jobs $(JOBS))
 
 .PHONY: test-slow
-test-slow: ## Long runs: SUITE= one or more of cluster, conformance, debezium, faults, fuzz, kafka, libraries, registry, security, servers, simulate, views
+test-slow: ## Long runs: SUITE= one or more of clients, cluster, conformance, debezium, faults, fuzz, kafka, libraries, registry, security, servers, simulate, views
 	@$(if $(and $(SUITE),$(if $(filter-out $(SLOW_SUITES),$(SUITE)),,known)),,$(error set SUITE to one or more of: $(SLOW_SUITES)))
 	@$(MAKE) --no-print-directory $(foreach suite,$(SUITE),$(or $(SLOW_TARGET_$(suite)),test-$(suite)))
 
@@ -198,6 +198,12 @@ test-libraries: build setup-test ## Each Cargo feature alone, and the example cr
 	  $(STAGE) "feature $$feature" cargo clippy -p tidemill-streams --no-default-features --features $$feature --quiet -- -D warnings; \
 	done
 	@$(SYSTEM_TESTS) streams/slow_outside.py
+
+.PHONY: test-clients
+test-clients: build setup-test ## Postgres drivers and tools against Postgres, including JDBC, pgx, sqlx and dbt
+	@scripts/setup kafka
+	@$(SYSTEM_TESTS) --slow clients
+	@ROUNDS=1000 $(SYSTEM_TESTS) clients
 
 .PHONY: test-views
 test-views: build setup-test ## Materialized views against Postgres: 2,000 generated queries, TPC-H and Nexmark; the JDBC driver

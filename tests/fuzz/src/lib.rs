@@ -11,7 +11,7 @@ pub mod messages;
 pub mod pgoutput;
 pub mod properties;
 pub mod row_files;
-mod sasl;
+pub mod sasl;
 pub mod schemas;
 pub mod sql;
 mod targets;

@@ -22,6 +22,7 @@ const STATEMENTS: [&str; 8] = [
     "COPY (SELECT 1) TO STDOUT CSV HEADER DELIMITER ';'",
 ];
 
+/// Returns small files in the ways that programs write them.
 pub fn file_seeds() -> Vec<Vec<u8>> {
     FILES.map(<[u8]>::to_vec).into()
 }
