@@ -14,7 +14,7 @@ const SHARED: [&str; 6] = [
     "tidemill-text",
 ];
 /// All other permitted dependencies.
-const ALLOWED: [(&str, &[&str]); 39] = [
+const ALLOWED: [(&str, &[&str]); 40] = [
     ("tidemill-access", &[]),
     ("tidemill-recovery", &[]),
     ("tidemill-text", &[]),
