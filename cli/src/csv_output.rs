@@ -29,7 +29,7 @@ pub(crate) fn line(format: OutputFormat, cells: impl IntoIterator<Item = Option<
     let mut line = Vec::new();
     write_row(
         &mut line,
-        &CopyOptions::of(CopyFormat::Csv),
+        &CopyOptions { is_foreign: true, ..CopyOptions::of(CopyFormat::Csv) },
         cells.iter().map(|cell| cell.as_deref().map(str::as_bytes)),
     );
     String::from_utf8(line).expect("quotes keep the text valid")
@@ -48,7 +48,7 @@ mod tests {
         let cells = || {
             ["=1+1", "-5.2", "-", "a,\"b\"", ""].map(|text| Some(text.to_owned())).into_iter().chain([None])
         };
-        assert_eq!(line(OutputFormat::Csv, cells()), "'=1+1,-5.2,-,\"a,\"\"b\"\"\",\"\",\n");
-        assert_eq!(line(OutputFormat::CsvExact, cells()), "=1+1,-5.2,-,\"a,\"\"b\"\"\",\"\",\n");
+        assert_eq!(line(OutputFormat::Csv, cells()), "'=1+1,-5.2,\"-\",\"a,\"\"b\"\"\",\"\",\n");
+        assert_eq!(line(OutputFormat::CsvExact, cells()), "=1+1,-5.2,\"-\",\"a,\"\"b\"\"\",\"\",\n");
     }
 }

@@ -91,6 +91,12 @@ struct FormatArguments {
     /// Remove the spaces around text that has no quotes
     #[arg(long)]
     trim: bool,
+    /// Make the missing last fields of a row NULL, instead of rejecting the row [default: if many rows lack some]
+    #[arg(long)]
+    fill: bool,
+    /// Read quotes as ordinary characters
+    #[arg(long)]
+    no_quotes: bool,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -133,6 +139,8 @@ impl FormatArguments {
                 DecimalMarkArgument::Comma => DecimalMark::Comma,
             }),
             trims: self.trim,
+            fills_rows: self.fill,
+            ignores_quotes: self.no_quotes,
         }
     }
 }
@@ -193,11 +201,16 @@ pub(crate) fn run(arguments: &LoadArguments) -> anyhow::Result<ExitCode> {
     output::write(&output::table(&plan.columns.iter().map(column_row).collect::<Vec<_>>()))?;
     plan.warnings.iter().for_each(output::warn);
     if arguments.dry_run {
-        eprintln!("{source} has {}; nothing was written", counted(plan.row_count, "row"));
+        eprintln!(
+            "{source} has {}, {} of them malformed; nothing was written",
+            counted(plan.row_count, "row"),
+            plan.malformed_count
+        );
         return Ok(ExitCode::SUCCESS);
     }
     if !arguments.append {
-        server.execute(&creation(&name, &plan, &keys), &Settings::of_postgres())?;
+        let created = server.execute(&creation(&name, &plan, &keys), &Settings::of_postgres());
+        created.with_context(|| format!("cannot create {name}; --type gives a column another type"))?;
     }
     head.columns = plan.columns.iter().map(|column| column.name.clone()).collect();
     let counts = transfer::send(&server, &head, &plan, &source)?;

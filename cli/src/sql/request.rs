@@ -32,6 +32,8 @@ pub(crate) struct Settings {
     /// Sequence number of this session's last command. A server must execute that command before the next
     /// request.
     pub(super) last_command: Option<i64>,
+    /// Whether a query asks for its values as Postgres writes them. ksqlDB ignores that.
+    pub(super) wants_text: bool,
 }
 
 /// One element of a query response.
@@ -163,10 +165,11 @@ impl SqlClient {
     ) -> anyhow::Result<Receiver<anyhow::Result<Part>>> {
         let (sender, parts) = sync_channel(PARTS);
         let service = self.clone();
-        let request = settings.request(statement);
+        let request = self.json_request("/query", &settings.request(statement));
+        let request = if settings.wants_text { request.header("Tidemill-Values", "text") } else { request };
         let statement = statement.to_owned();
         let reading = move || {
-            if let Err(error) = service.read(&statement, &request, &sender) {
+            if let Err(error) = service.read(&statement, request, &sender) {
                 // The receiver may have been dropped.
                 drop(sender.send(Err(error)));
             }
@@ -197,10 +200,10 @@ impl SqlClient {
     fn read(
         &self,
         statement: &str,
-        request: &Json,
+        request: Request,
         parts: &SyncSender<anyhow::Result<Part>>,
     ) -> anyhow::Result<()> {
-        let answer = self.post("/query", statement, request)?;
+        let answer = self.send(request, statement)?;
         let mut reader = BufReader::new(answer);
         let is_json = reader.fill_buf().with_context(|| self.unreachable())?.starts_with(b"[");
         loop {

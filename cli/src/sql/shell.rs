@@ -204,6 +204,7 @@ impl Shell {
     fn query(&mut self, statement: &str, is_push: bool) -> anyhow::Result<()> {
         let is_live = self.spool.is_none() && io::stdout().is_terminal();
         let mut rows = RowFormatter::new(self.format, is_push, is_live);
+        self.settings.wants_text = matches!(self.format, OutputFormat::Csv | OutputFormat::CsvExact);
         let parts = self.service.query(statement, &self.settings)?;
         let mut empty_polls = 0;
         while !self.interrupt.is_set() {

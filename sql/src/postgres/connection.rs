@@ -24,7 +24,7 @@ use tokio::time::{Instant, timeout};
 
 use super::control::Control;
 use super::cursors::{OpenPortal, Portals};
-use super::encoding::{ResultColumn, row_description};
+use super::encoding::row_description;
 use super::error::{Error, Result};
 use super::frontend::{Bind, Formats, Frame, Message, Target};
 use super::portal::{Output, Portal, complete};
@@ -32,8 +32,7 @@ use super::prepared::{PreparedStatement, RecentStatements};
 use super::session::Session;
 use super::settings::{IDLE_IN_TRANSACTION_TIMEOUT, MIN_MESSAGES, REPORTED, STATEMENT_TIMEOUT};
 use super::sqlstate::{
-    DUPLICATE_STATEMENT, IDLE_IN_TRANSACTION, LIMIT_EXCEEDED, SYNTAX, UNKNOWN_STATEMENT, UNSUPPORTED,
-    WARNING, WRONG_STATE,
+    DUPLICATE_STATEMENT, IDLE_IN_TRANSACTION, LIMIT_EXCEEDED, SYNTAX, UNKNOWN_STATEMENT, WARNING, WRONG_STATE,
 };
 use super::statement::Statement;
 use super::wire::Wire;
@@ -114,7 +113,7 @@ impl Connection {
     }
 
     async fn report(&mut self, error: Error) -> io::Result<()> {
-        let not_rolled_back = self.session.transaction.fail(&mut self.session.settings.lock());
+        let not_rolled_back = self.session.transaction.fail(&error, &mut self.session.settings.lock());
         // It is part of the error too, because most programs do not show notices.
         let error = match (error, not_rolled_back) {
             (Error::Reported { code, message, position }, Some(note)) => {
@@ -415,15 +414,17 @@ impl Connection {
         if matches!(statement, Statement::Fetch { .. }) {
             return self.fetch(statement, formats).await.map(|()| None);
         }
+        // A change must fail before it writes.
+        if matches!(statement, Statement::Command { .. }) && !prepared.columns.is_empty() {
+            let current =
+                self.recent.prepare(&mut self.session, &prepared.text, prepared.parameter_oids()).await?;
+            prepared.check_result(&current.columns)?;
+        }
         let portal = self
             .start(statement, parameters)
             .await
             .map_err(|error| error.placed_in(&prepared.text, &prepared.text))?;
-        // The client would decode the rows by the types that it was told.
-        let oids = |columns: &[ResultColumn]| columns.iter().map(ResultColumn::oid).collect::<Vec<_>>();
-        if portal.as_ref().is_some_and(|portal| oids(&portal.columns) != oids(&prepared.columns)) {
-            return Err(Error::new(UNSUPPORTED, "cached plan must not change result type"));
-        }
+        portal.iter().try_for_each(|portal| prepared.check_result(&portal.columns))?;
         Ok(portal)
     }
 }

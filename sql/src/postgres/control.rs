@@ -1,6 +1,7 @@
 //! Parses the statements about the transaction and the settings of a connection.
 
 use tidemill_sql_core::Dialect;
+use tidemill_sql_core::exact::{Interval, IntervalUnit};
 
 use super::error::{Error, Result};
 use super::settings::{ISOLATION, Lifetime, READ_ONLY, SEARCH_PATH, TIME_ZONE, known_name};
@@ -173,9 +174,18 @@ fn assignment(statement: &Words<'_>, start: usize) -> Result<Change> {
         [] => return Err(Error::new(SYNTAX, "Syntax Error: SET needs a value")),
         ["DEFAULT"] => None,
         ["LOCAL"] if name == TIME_ZONE => None,
+        ["INTERVAL", offset, ..] if name == TIME_ZONE => Some(hours_east(&string_of(offset))),
         _ => Some((first_value..words.len()).map(value).collect()),
     };
     Ok(Change { name, value })
+}
+
+/// Converts the text of `INTERVAL '-05:30' HOUR TO MINUTE` to the number of hours that names the same zone.
+fn hours_east(offset: &str) -> String {
+    let micros = Interval::parse(offset, IntervalUnit::Hour)
+        .ok()
+        .filter(|interval| interval.months == 0 && interval.days == 0);
+    micros.map_or(offset.to_owned(), |interval| (interval.micros as f64 / 3.6e9).to_string())
 }
 
 /// Parses the modes of a transaction, as the settings whose names start with `prefix`.

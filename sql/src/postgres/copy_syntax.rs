@@ -152,7 +152,7 @@ fn options(statement: &Words<'_>, start: usize) -> Result<CopyOptions> {
             _ => {
                 return Err(Error::new(
                     UNSUPPORTED,
-                    format!("the COPY option {name} {value} is not supported in this format"),
+                    format!("the COPY option {name} is not supported in this format, or with this value"),
                 ));
             }
         }

@@ -139,6 +139,8 @@ impl ResultColumn {
             value @ (Value::Array(_) | Value::Map(_) | Value::Struct(_)) => {
                 Some(response_json(&value, &kind).into_bytes())
             }
+            // A result of a ksqlDB function can have another scale than its type.
+            Value::Decimal(number) if !is_binary => Some(number.to_string().into_bytes()),
             Value::Double(number) if !is_binary => {
                 Some(format!("{number:?}").trim_end_matches(".0").replace("inf", "Infinity").into_bytes())
             }

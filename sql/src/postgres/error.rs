@@ -12,7 +12,8 @@ use crate::server::RequestError;
 
 /// The class of the errors in a statement that have no code of their own.
 const INVALID_STATEMENT: &str = "42000";
-pub(super) const DATA_EXCEPTION: &str = "22000";
+const DATA_EXCEPTION: &str = "22000";
+pub(super) const STALE_PLAN: &str = "cached plan must not change result type";
 
 /// The failure of a statement or of the connection.
 #[derive(Debug, thiserror::Error)]
@@ -71,6 +72,7 @@ impl Error {
             Self::Reported { code, message, position } => {
                 let mut fields = fields(if is_fatal { "FATAL" } else { "ERROR" }, code, &message);
                 fields.extend(position.map(|position| (b'P', position.to_string())));
+                fields.extend(further_fields(&message));
                 fields
             }
             Self::Fatal { code, message } => fields("FATAL", code, &message),
@@ -82,6 +84,24 @@ impl Error {
 
 pub(super) fn warning(code: &str, message: &str) -> Backend {
     Backend::NoticeResponse(NoticeResponse::new(fields("WARNING", code, message)))
+}
+
+/// Returns the fields by which drivers recognize an error: asyncpg and JDBC prepare a statement again after this routine has
+/// failed, and ORMs read the constraint and the detail of a duplicate key.
+fn further_fields(message: &str) -> Vec<(u8, String)> {
+    if message == STALE_PLAN {
+        return vec![(b'R', "RevalidateCachedQuery".to_owned())];
+    }
+    let duplicate = message
+        .strip_prefix("duplicate key value violates unique constraint \"")
+        .and_then(|rest| rest.split_once("_pkey\": key "));
+    let Some((table, rest)) = duplicate else { return Vec::new() };
+    let key = rest.rsplit_once(" already exists").map_or(rest, |(key, _)| key);
+    vec![
+        (b't', table.to_owned()),
+        (b'n', format!("{table}_pkey")),
+        (b'D', format!("Key {key} already exists.").replace('\0', "\\0")),
+    ]
 }
 
 /// A zero byte would end a field early.
@@ -96,9 +116,9 @@ fn request_code(error: &RequestError) -> &'static str {
         RequestError::Forbidden(_) | RequestError::ForbiddenTopic(_) => sqlstate::INSUFFICIENT_PRIVILEGE,
         RequestError::Canceled => sqlstate::CANCELED,
         RequestError::TooManyQueries => sqlstate::INSUFFICIENT_RESOURCES,
-        RequestError::Concurrent => sqlstate::SERIALIZATION_FAILURE,
+        RequestError::Concurrent | RequestError::Redefined => sqlstate::SERIALIZATION_FAILURE,
         RequestError::UnknownOutcome(_) => sqlstate::UNKNOWN_OUTCOME,
-        RequestError::Partial { cause, .. } => request_code(cause),
+        RequestError::Partial { cause, .. } | RequestError::WithinScript { cause, .. } => request_code(cause),
         RequestError::Behind(_) | RequestError::Connect { .. } => sqlstate::INTERNAL,
         RequestError::Failed(message) => code_of(message).unwrap_or(sqlstate::INTERNAL),
         other => code_of(&other.to_string()).unwrap_or(INVALID_STATEMENT),

@@ -7,6 +7,7 @@
 //! * `prepared` fixes the types of a statement and decodes its parameters. `literals` writes those for ksqlDB's grammar.
 //! * `session` executes a statement, with the `settings` and the `transaction` of its connection.
 //! * A result is a `portal`. Its rows come from a query or from ksqlDB's `entities`, and `encoding` writes them.
+//!   `text_values` offers that text to the REST API.
 //! * `catalog` has `pg_catalog` and `information_schema`, and `error` and `sqlstate` have the error codes.
 
 mod catalog;
@@ -29,6 +30,7 @@ mod settings;
 mod sqlstate;
 mod startup;
 mod statement;
+pub(crate) mod text_values;
 mod transaction;
 mod wire;
 

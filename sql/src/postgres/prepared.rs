@@ -3,17 +3,18 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
+use bytes::Bytes;
 use tidemill_sql_core::Dialect;
 use tidemill_sql_core::exact::binary::{client_text, parse_binary};
 use tidemill_sql_core::exact::type_oids::{self, UNKNOWN};
-use tidemill_sql_core::exact::{TimeZone, parse_text};
+use tidemill_sql_core::exact::{TimeZone, ValueError, limited, parse_text};
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Value;
 use tidemill_sql_ksql::parser::token_texts;
 use tidemill_sql_standard::{Description, Parameter};
 
 use super::encoding::{ResultColumn, described_oid};
-use super::error::{DATA_EXCEPTION, Error, Result};
+use super::error::{Error, Result, STALE_PLAN};
 use super::frontend::Bind;
 use super::literals::{parameter_count, sample, with_literals};
 use super::session::Session;
@@ -32,6 +33,21 @@ struct ParameterType {
     kind: SqlType,
 }
 
+impl ParameterType {
+    fn decode(
+        &self,
+        bytes: &[u8],
+        is_binary: bool,
+        zone: &TimeZone,
+    ) -> std::result::Result<Value, ValueError> {
+        // The binary form of text is the text, also that of an enum.
+        if is_binary && self.oid != type_oids::TEXT {
+            return parse_binary(bytes, self.oid);
+        }
+        parse_text(client_text(bytes)?, &self.kind, zone)
+    }
+}
+
 pub(super) struct PreparedStatement {
     /// The statement as the client wrote it.
     pub(super) text: String,
@@ -44,6 +60,14 @@ pub(super) struct PreparedStatement {
 impl PreparedStatement {
     pub(super) fn parameter_oids(&self) -> Vec<u32> {
         self.parameter_types.iter().map(|parameter| parameter.oid).collect()
+    }
+
+    /// Fails if a result has other types than the client was told, by which it would decode the rows.
+    pub(super) fn check_result(&self, columns: &[ResultColumn]) -> Result {
+        if columns.iter().map(ResultColumn::oid).eq(self.columns.iter().map(ResultColumn::oid)) {
+            return Ok(());
+        }
+        Err(Error::new(UNSUPPORTED, STALE_PLAN))
     }
 
     /// Decodes the values of a Bind message. A time without an offset is in `zone`.
@@ -63,26 +87,15 @@ impl PreparedStatement {
             );
             return Err(Error::new(PROTOCOL_VIOLATION, message));
         }
-        let mut parameters = Vec::with_capacity(expected);
-        for (index, (bytes, ParameterType { oid, kind })) in
-            bind.parameters.iter().zip(&self.parameter_types).enumerate()
-        {
-            let value = match bytes {
-                None => Ok(Value::Null),
-                Some(bytes) if bind.parameter_formats.is_binary(index) => {
-                    parse_binary(bytes, *oid).and_then(|value| match value {
-                        Value::String(text) if *oid == type_oids::TEXT => parse_text(&text, kind, zone),
-                        value => Ok(value),
-                    })
-                }
-                Some(bytes) => client_text(bytes).and_then(|text| parse_text(text, kind, zone)),
-            };
-            let value = value.map_err(|error| {
-                Error::worded(DATA_EXCEPTION, format!("{error} (parameter ${})", index + 1))
-            })?;
-            parameters.push(Parameter { kind: Some(kind.clone()), value });
-        }
-        Ok(parameters)
+        let decode = |(index, (bytes, expected)): (usize, (&Option<Bytes>, &ParameterType))| {
+            let value = bytes.as_ref().map_or(Ok(Value::Null), |bytes| {
+                expected.decode(bytes, bind.parameter_formats.is_binary(index), zone)
+            });
+            value.map_err(|error| ValueError::undefined(format!("{error} (parameter ${})", index + 1)))
+        };
+        let values = limited(bind.parameters.iter().zip(&self.parameter_types).enumerate().map(decode))?;
+        let typed = values.into_iter().zip(&self.parameter_types);
+        Ok(typed.map(|(value, expected)| Parameter { kind: Some(expected.kind.clone()), value }).collect())
     }
 }
 

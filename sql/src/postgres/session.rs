@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -162,7 +163,11 @@ impl Session {
     }
 
     pub(super) fn is_change(&self, sql: &Sql) -> bool {
-        TableChanges::is_change(&sql.text, self.server.instance.commands.current().catalog())
+        let session = self.server.instance.commands.current();
+        // ksqlDB's grammar could report a syntax error in place of the unknown table.
+        let lacks_table = !sql.dialect.is_ksqldb()
+            && matches!(TableChanges::insert_target(&sql.text, session.catalog()), Some(None));
+        lacks_table || TableChanges::is_change(&sql.text, session.catalog())
     }
 
     /// Fails if a statement of a script is valid in neither dialect. The script can still change the dialect and the catalog.
@@ -266,10 +271,13 @@ impl Session {
         let instance = Arc::clone(&self.server.instance);
         if !self.is_change(sql) {
             let request = self.request(sql, with_literals(sql, parameters)?, client_token).await?;
-            let executed =
-                self.noting_writes(blocking(move || instance.statements.execute(&request)).await)?;
+            let has_written = Arc::clone(&request.has_written);
+            let executed = blocking(move || instance.statements.execute(&request)).await;
+            if has_written.load(Ordering::Relaxed) {
+                self.transaction.note_write();
+            }
+            let executed = executed?;
             let warnings = executed.responses.iter().flat_map(entities::warnings).chain(executed.warnings);
-            self.transaction.note_write();
             return Ok(Portal::done(tag).warning(WARNING, warnings));
         }
         let request = self.scoped_request(sql, parameters.to_vec(), client_token).await?;

@@ -14,14 +14,12 @@ use crate::server::begins_query;
 use tidemill_sql_files::copy::CopyOptions;
 
 /// The first words of Postgres's statements that have no counterpart, and ksqlDB's that only the shell has.
-const UNSUPPORTED_STATEMENTS: [(&[&str], &str); 4] = [
+const UNSUPPORTED_STATEMENTS: [(&[&str], &str); 5] = [
     (&["DEFINE", "UNDEFINE", "PRINT", "RUN"], "use tidemill sql"),
     (&["PREPARE", "EXECUTE"], "use the prepared statements of the driver"),
+    (&["MERGE"], "use INSERT .. ON CONFLICT"),
     (&["LISTEN", "NOTIFY"], "follow a view with EMIT CHANGES"),
-    (
-        &["ANALYZE", "CALL", "COMMENT", "DO", "GRANT", "LOCK", "MERGE", "REINDEX", "REVOKE", "VACUUM"],
-        "omit it",
-    ),
+    (&["ANALYZE", "CALL", "COMMENT", "DO", "GRANT", "LOCK", "REINDEX", "REVOKE", "VACUUM"], "omit it"),
 ];
 
 /// A text for the SQL server, which ends with a semicolon.
@@ -190,6 +188,9 @@ impl Statement {
             ] => {
                 return Err(Error::new(UNSUPPORTED, format!("CREATE {object} is not supported")));
             }
+            ["DROP", ..] if words.contains(&",") => {
+                Self::Command { sql: drop_each(whole()), tag: command_tag(&words) }
+            }
             _ => Self::Command { sql: whole(), tag: command_tag(&words) },
         })
     }
@@ -202,6 +203,29 @@ impl Statement {
             _ => None,
         }
     }
+}
+
+/// Converts `DROP TABLE a, b CASCADE` to a statement for each name. The server validates all before it executes one.
+fn drop_each(sql: Sql) -> Sql {
+    let statement = Words::of(&sql.text);
+    let words = statement.upper();
+    let is_keyword =
+        |word: &&&str| ["DROP", "MATERIALIZED", "VIEW", "TABLE", "STREAM", "IF", "EXISTS"].contains(word);
+    let start = words.iter().take_while(is_keyword).count();
+    let option = words.last().filter(|last| ["CASCADE", "RESTRICT"].contains(last));
+    let head = words[..start].join(" ");
+    let tail = option.filter(|option| **option == "CASCADE").unwrap_or(&"");
+    let tokens: Vec<&str> = (start..words.len() - usize::from(option.is_some()))
+        .map(|position| statement.token(position))
+        .collect();
+    let single = |path: &[&str]| match path {
+        [schema, ".", name] if name_of(schema.trim_matches('`')) == "public" => {
+            format!("{head} {name} {tail};")
+        }
+        _ => format!("{head} {} {tail};", path.join(" ")),
+    };
+    let text = tokens.split(|token| *token == ",").map(single).collect();
+    Sql { text, ..sql }
 }
 
 /// Parses `DECLARE name [options] CURSOR [WITH HOLD] FOR query`.

@@ -34,6 +34,8 @@ pub(super) struct Transaction {
     savepoints: Vec<Savepoint>,
     write_count: usize,
     read_count: usize,
+    /// The first error of the block. A program that sees only the error of its rollback still learns the cause.
+    failure: Option<String>,
 }
 
 fn taken_effect(count: usize) -> String {
@@ -41,8 +43,10 @@ fn taken_effect(count: usize) -> String {
     format!("{count} {statements} already taken effect")
 }
 
-fn not_rolled_back(count: usize) -> Error {
-    Error::new(UNSUPPORTED, format!("cannot roll back: {}; use autocommit", taken_effect(count)))
+fn not_rolled_back(count: usize, failure: Option<&str>) -> Error {
+    let cause =
+        failure.map(|failure| format!(". The transaction has failed with: {failure}")).unwrap_or_default();
+    Error::new(UNSUPPORTED, format!("cannot roll back: {}; use autocommit{cause}", taken_effect(count)))
 }
 
 impl Transaction {
@@ -113,14 +117,19 @@ impl Transaction {
             *settings = start.settings;
         }
         settings.end_transaction();
-        if ended.write_count > 0 { Err(not_rolled_back(ended.write_count)) } else { Ok(()) }
+        if ended.write_count > 0 {
+            Err(not_rolled_back(ended.write_count, ended.failure.as_deref()))
+        } else {
+            Ok(())
+        }
     }
 
     /// Applies an error. Returns the warning if Postgres would now have rolled back a change.
-    pub(super) fn fail(&mut self, settings: &mut Settings) -> Option<String> {
+    pub(super) fn fail(&mut self, error: &Error, settings: &mut Settings) -> Option<String> {
         let mut count = self.write_count;
         if self.is_block() {
             self.phase = Phase::FailedBlock;
+            self.failure.get_or_insert_with(|| error.to_string());
             if let Some(savepoint) = self.savepoints.last() {
                 count -= savepoint.write_count;
                 *settings = savepoint.settings.clone();
@@ -173,11 +182,12 @@ impl Transaction {
         let position = self.position(name)?;
         let savepoint = &self.savepoints[position];
         if self.write_count > savepoint.write_count {
-            return Err(not_rolled_back(self.write_count - savepoint.write_count));
+            return Err(not_rolled_back(self.write_count - savepoint.write_count, self.failure.as_deref()));
         }
         *settings = savepoint.settings.clone();
         self.savepoints.truncate(position + 1);
         self.phase = Phase::Block;
+        self.failure = None;
         Ok(())
     }
 }

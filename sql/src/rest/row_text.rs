@@ -18,7 +18,9 @@ use tidemill_sql_core::formats::{self, FormatError, RowFormat, response_json};
 use tidemill_sql_core::schema::{Column, SqlType, quoted};
 use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::engine::AnswerRow;
+use tidemill_sql_standard::row_values;
 
+use crate::postgres::text_values::TextValues;
 use crate::responses::{ColumnsHeader, ErrorBody, FieldInfo, QueryFrame, SchemaHeader, to_text};
 use crate::server::{RequestError, ResponseEnd, RowStream};
 
@@ -33,13 +35,15 @@ pub(super) enum ResponseFormat {
 
 /// Encodes the rows of one response.
 pub(super) struct RowText {
-    form: ResponseFormat,
+    pub(super) form: ResponseFormat,
     /// The JSON text of the first frame.
     header: String,
     end: ResponseEnd,
     kinds: Vec<SqlType>,
     /// The row encoder of the Protobuf format.
     messages: Option<Box<dyn RowFormat>>,
+    /// If present, each value is a string, as Postgres writes it.
+    pub(super) text_values: Option<TextValues>,
 }
 
 /// Returns the schema as a list of fields.
@@ -114,7 +118,7 @@ impl RowText {
             ResponseFormat::Arrays | ResponseFormat::Lines => to_text(&columns_header(answer)),
         };
         let kinds = columns.iter().map(|column| column.kind.clone()).collect();
-        Ok(Self { form, header, end: answer.end, kinds, messages })
+        Ok(Self { form, header, end: answer.end, kinds, messages, text_values: None })
     }
 
     /// Returns the text that precedes the rows.
@@ -167,11 +171,21 @@ impl RowText {
                 text.push_str(&to_text(&RequestError::from(failure).body()));
                 return Ok(());
             }
+            AnswerRow::Written(row) if self.text_values.is_some() => {
+                let values = row_values(AnswerRow::Written(row.clone()), &self.kinds);
+                &values.map_err(|error| FormatError::Data(error.to_string()))?.unwrap_or_default()
+            }
             AnswerRow::Written(row) => {
                 text.push_str(row);
                 return Ok(());
             }
         };
+        if let Some(text_values) = &self.text_values {
+            text.push_str(&to_text(
+                &text_values.of(values).map_err(|error| FormatError::Data(error.to_string()))?,
+            ));
+            return Ok(());
+        }
         let Some(messages) = &self.messages else {
             text.push('[');
             for (index, (value, kind)) in values.iter().zip(&self.kinds).enumerate() {
@@ -231,7 +245,7 @@ mod tests {
             let end = ResponseEnd::LastRow;
             let kinds = Vec::new();
             let mut text = String::new();
-            let rows = RowText { form, header, end, kinds, messages: None };
+            let rows = RowText { form, header, end, kinds, messages: None, text_values: None };
             rows.row(&AnswerRow::failed("m"), &mut text);
             text
         };

@@ -15,6 +15,7 @@ use super::chunks::body;
 use super::notices::{INTERVAL, Notices};
 use super::response::{HandlerResult, JSON, KSQL_JSON, accepted, media_type, ok, with_warnings};
 use super::row_text::{ResponseFormat, RowText};
+use crate::postgres::text_values::TextValues;
 use crate::responses::EmptyBody;
 use crate::server::{self, Caller, FORWARDED_ROWS, ForwardedRows, Instance, QueryOutput, Request};
 use crate::server::{RequestError, Rows, blocking};
@@ -85,6 +86,9 @@ async fn answer(
     let notices = Notices::new(&request, headers);
     let is_for_server = request.is_forwarded() && accepted(headers).contains(FORWARDED_ROWS);
     let encoder = ForwardedRows::new(&request);
+    let wants_text = form == ResponseFormat::Objects
+        && headers.get("tidemill-values").is_some_and(|value| value == "text");
+    let text_settings = wants_text.then(|| instance.commands.session(&request).query_settings());
     let answered = match instance.queries.look_up(&mut request) {
         Some(answered) => answered?,
         None => blocking(move || instance.queries.query(&request)).await?,
@@ -94,7 +98,9 @@ async fn answer(
             ([(header::CONTENT_TYPE, FORWARDED_ROWS)], forwarded(*answer, encoder)).into_response()
         }
         QueryOutput::Rows(answer) => {
-            ([(header::CONTENT_TYPE, media_type)], text(*answer, form, notices)?).into_response()
+            let mut encoder = RowText::new(&answer, form)?;
+            encoder.text_values = text_settings.map(|settings| TextValues::new(&answer.columns, &settings));
+            ([(header::CONTENT_TYPE, media_type)], text(*answer, encoder, notices)).into_response()
         }
         QueryOutput::Lines(printed) => lines(printed).into_response(),
     };
@@ -137,11 +143,10 @@ fn forwarded(answer: server::RowStream, encoder: ForwardedRows) -> Body {
 }
 
 /// Builds a response body that streams the rows of a query.
-fn text(answer: server::RowStream, form: ResponseFormat, notices: Notices) -> Result<Body, RequestError> {
-    let text = RowText::new(&answer, form)?;
+fn text(answer: server::RowStream, text: RowText, notices: Notices) -> Body {
     let head = stream::iter([text.head()]);
     // The delimited format needs one chunk per line; see `chunks`.
-    let most = if form == ResponseFormat::Lines { 1 } else { ROWS_PER_CHUNK };
+    let most = if text.form == ResponseFormat::Lines { 1 } else { ROWS_PER_CHUNK };
     let rest = stream::unfold(
         Some((Rows::of(answer), text, notices, Instant::now() + INTERVAL)),
         move |left| async move {
@@ -167,5 +172,5 @@ fn text(answer: server::RowStream, form: ResponseFormat, notices: Notices) -> Re
             Some((part, Some((rows, text, notices, due))))
         },
     );
-    Ok(body(head.chain(rest)))
+    body(head.chain(rest))
 }

@@ -104,7 +104,7 @@ impl Instance {
         let changes = Arc::new(TableChanges {
             batch: Arc::clone(&batch),
             inserts: Arc::clone(&inserts),
-            writers: TopicWriters::new(Arc::clone(&context), engine),
+            writers: TopicWriters::new(Arc::clone(&context), Arc::clone(&commands), engine),
         });
         Self {
             statements: StatementExecutor {

@@ -1,5 +1,6 @@
 //! The parsed body of a REST request, and the errors that a request can fail with.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Weak};
 
 use serde_json::Value as Json;
@@ -51,6 +52,8 @@ pub(crate) struct Request {
     /// The warnings of the queries that maintain the tables that it reads.
     pub(crate) inherited: Arc<Tally>,
     pub(crate) scope: Arc<QueryScope>,
+    /// Set once a record or a command is written, which a later failure of the request does not undo.
+    pub(crate) has_written: Arc<AtomicBool>,
 }
 
 /// A parsed `SELECT` of a request.
@@ -96,11 +99,17 @@ pub(crate) enum RequestError {
     Behind(String),
     #[error("could not serialize access, because another server has written the table; repeat the statement")]
     Concurrent,
+    #[error(
+        "could not serialize access, because the table was altered or dropped meanwhile; repeat the statement"
+    )]
+    Redefined,
     #[error("it is unknown whether the rows were written: {0}")]
     UnknownOutcome(String),
     /// A topic without transactions keeps the rows before a failure.
     #[error("{cause}; the {count} rows before the failure were written")]
     Partial { count: u64, cause: Box<Self> },
+    #[error("statement {number} has failed, and the earlier ones have taken effect: {cause}")]
+    WithinScript { number: usize, cause: Box<Self> },
 }
 
 impl RequestError {
@@ -122,8 +131,8 @@ impl RequestError {
             Self::Assertion { .. } => 41_700,
             Self::NoRegistry { .. } => 42_801,
             Self::Connect { status, .. } => u32::from(*status) * 100,
-            Self::Concurrent => 40_900,
-            Self::Partial { cause, .. } => cause.code(),
+            Self::Concurrent | Self::Redefined => 40_900,
+            Self::Partial { cause, .. } | Self::WithinScript { cause, .. } => cause.code(),
             Self::Failed(_) | Self::UnknownOutcome(_) => 50_000,
             Self::Behind(_) => 50_301,
         }
@@ -204,6 +213,7 @@ impl Request {
             warnings.extend(settings::set(&mut properties, name, &value)?);
         }
         Ok(Self {
+            has_written: Arc::default(),
             caller,
             text: text.ok_or_else(missing)?.to_owned(),
             properties,

@@ -23,7 +23,7 @@ use tidemill_sql_ksql::ast::{CreateSource, CreateSourceAs, Properties, Query, So
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::{Problems, queryable_topology};
 use tidemill_sql_ksql::expressions::AnalysisError;
-use tidemill_sql_ksql::parser::{ParsedStatement, with_microseconds};
+use tidemill_sql_ksql::parser::{ParsedStatement, added_types};
 
 use super::{INSERT_ID_PREFIX, Session, SqlError, StartedQuery};
 
@@ -316,8 +316,13 @@ impl Session {
     ) -> Result<(), AnalysisError> {
         let name = &existing.name;
         let mut columns = columns.to_vec();
-        for (_, kind, _) in columns.iter_mut().filter(|_| existing.is_owned()) {
-            *kind = with_microseconds(kind.clone());
+        if existing.is_owned() {
+            let kinds = added_types(text, &|name| self.catalog.kind(name).cloned());
+            for ((_, kind, _), exact) in
+                columns.iter_mut().zip(kinds.map_err(|error| AnalysisError::new(error.message))?)
+            {
+                *kind = exact;
+            }
         }
         let altered = altered(existing, &columns)?;
         let definition = self.definitions.get(name).cloned();

@@ -96,7 +96,14 @@ impl Session {
             }
             _ => None,
         };
-        [changed, rounded, differing].into_iter().flatten().reduce(|one, other| format!("{one} {other}"))
+        let is_continuous = matches!(statement, Statement::CreateSourceAs(create) if create.query.emit.is_none() && create.properties.is_empty());
+        let continuous = (is_continuous && !self.query_settings().dialect.is_ksqldb()).then(|| {
+            format!("{name} is no copy, but follows its sources. For a copy, use CREATE TABLE with columns, and INSERT .. SELECT.")
+        });
+        [changed, continuous, rounded, differing]
+            .into_iter()
+            .flatten()
+            .reduce(|one, other| format!("{one} {other}"))
     }
 
     fn rounded_columns(&self, started: &StartedQuery) -> Vec<String> {

@@ -43,6 +43,9 @@ class Load(unittest.TestCase):
         file.write_bytes(content if isinstance(content, bytes) else content.encode())
         return run(TIDEMILL, "load", file, *self.server, *options)
 
+    def export(self, name):
+        return output_of(TIDEMILL, "sql", *self.server, "--dialect=postgres", "-ocsv-exact", "-e", f"SELECT * FROM {name};")
+
     def rows(self, query):
         return self.sql.execute(query).fetchall()
 
@@ -50,7 +53,7 @@ class Load(unittest.TestCase):
         text = as_csv([list(COLUMNS), *generated(30_000)])
         loaded = self.load("Sales 2024.csv.gz", gzip.compress(text.encode()))
         self.assertEqual((loaded.returncode, loaded.stderr), (0, "loaded 30,000 rows into the new stream sales_2024\n"))
-        exported = output_of(TIDEMILL, "sql", *self.server, "--dialect=postgres", "-ocsv-exact", "-e", "SELECT * FROM sales_2024;")
+        exported = self.export("sales_2024")
         with postgres() as oracle:
             for table, content, null in [("given", text, "NA"), ("exported", exported, "")]:
                 oracle.execute(f"CREATE TABLE {table} ({', '.join(map(' '.join, COLUMNS.items()))})")
@@ -69,7 +72,7 @@ class Load(unittest.TestCase):
             'rejected line 3, column age, value "old": invalid input syntax for type integer: "old"',
             'rejected line 4, column id, value "1": duplicate key value violates unique constraint "people_pkey": key (id)=(1) already exists',
             'rejected line 5, column id: null value in column "id" of relation "people" violates not-null constraint',
-            "rejected line 6: the number of fields is 1, not 2",
+            "rejected line 6: the number of fields is 1, not 2; --fill makes the missing ones NULL",
             "loaded 2 rows into the new table people",
             "error: rejected 4 rows; correct them, and load them with --append",
         ])
@@ -78,6 +81,16 @@ class Load(unittest.TestCase):
         self.assertEqual(self.load("people.csv", "age,id\n20,2\n", "--append").returncode, 0)
         self.sql.execute("UPDATE people SET age = age + 1 WHERE id = 4")
         eventually(lambda: require_equal(self.rows("SELECT total FROM ages"), [(91,)]))
+
+    def test_times_keep_their_microseconds_and_an_export_loads_again(self):
+        text = "id,at,clock,note\n1,2024-01-01 10:00:00.999999,10:00:00.000001,\"NULL\"\n"
+        for name, options in [("timed", []), ("timed_by_key", ["--key=id"]), ("timed_by_type", ["--type=at=timestamp", "--type=clock=time"])]:
+            self.assertEqual(self.load(f"{name}.csv", text, *options).returncode, 0)
+            self.assertEqual(self.export(name), text)
+        self.sql.execute("CREATE TABLE varied (data bytea, tags text[], day date, doc jsonb, span interval)")
+        self.sql.execute(r"""INSERT INTO varied VALUES ('\x00ff', '{a,"b c"}', '0044-03-15 BC', 'null', '1 mon 02:00')""")
+        self.assertEqual(self.load("varied.csv", self.export("varied"), "--append").returncode, 0)
+        self.assertEqual(self.rows("SELECT count(*) FROM varied GROUP BY data, tags, day, doc, span"), [(2,)])
 
     def test_json_lines_come_from_standard_input(self):
         lines = [{"id": 1, "user": {"name": "a"}, "rowtime": "x"}, {"id": 2, "select": [1.5]}]

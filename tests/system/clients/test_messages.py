@@ -57,6 +57,7 @@ SESSIONS = {
     "savepoints": queries("SAVEPOINT a", "BEGIN", "SAVEPOINT a", "SET TIME ZONE 'Asia/Tokyo'", "SELECT nothing", "ROLLBACK TO a", "SHOW TimeZone", "RELEASE b", "ROLLBACK"),
     "read-only": queries("BEGIN READ ONLY", "DELETE FROM orders", "ROLLBACK", "SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY", "CREATE TABLE t (a int)", "TRUNCATE orders", "COPY orders FROM STDIN"),
     "a time zone": queries("SET TIME ZONE 'Asia/Tokyo'", "SELECT instant, instant::date AS day FROM items WHERE id = 2", "BEGIN", "SET LOCAL timezone = 'America/New_York'", "SHOW TIME ZONE", "COMMIT", "SHOW timezone", "SET TIME ZONE 'Mars'"),
+    "the functions of types": queries("SELECT typname::text, typreceive::text FROM pg_type WHERE typsend != 0 AND oid IN (23, 1007, 1082) ORDER BY oid"),
     "a statement timeout": queries("SET statement_timeout = '50ms'", "SHOW statement_timeout", "SELECT 1 AS one WHERE pg_sleep(60)::text = ''", "RESET ALL", "SHOW statement_timeout"),
     "a search path": queries("SET search_path = pg_catalog", "SELECT id FROM items", "SELECT count(*) FROM public.items", "SELECT 'public.items'::regclass::text AS name", "RESET search_path", "SELECT count(*) FROM items"),
     "invalid settings": queries("SET nothing = 1", "SHOW nothing", "SET statement_timeout = 'x'", "SET server_version = '1'", "BEGIN", "DISCARD ALL", "ROLLBACK"),

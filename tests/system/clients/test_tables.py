@@ -37,7 +37,11 @@ STATEMENTS = [
     "DELETE FROM moves WHERE id NOT IN (SELECT id FROM stock) OR change = {}",
     "DELETE FROM moves USING stock WHERE stock.id = moves.id AND stock.id < {}",
     "DELETE FROM marks WHERE a < {}",
-    "TRUNCATE moves",
+    "TRUNCATE moves RESTART IDENTITY CASCADE",
+    "DELETE FROM stock WHERE false) OR (true",
+    "UPDATE stock SET amount = 1), ({} WHERE id = 1",
+    "INSERT INTO marks VALUES (1, '1') ON CONFLICT ON CONSTRAINT marks_pkey DO NOTHING",
+    "INSERT INTO nowhere DEFAULT VALUES",
 ]
 
 
@@ -113,6 +117,41 @@ class Tables(Comparison):
             self.assertEqual(self.deployment.sql.execute("SELECT * FROM reused").fetchall(), [(value,)])
             self.deployment.sql.execute("DROP TABLE reused")
 
+    def test_a_rollback_after_half_of_an_insert_into_a_stream_is_an_error(self):
+        self.deployment.sql.execute("CREATE STREAM halves (a text) WITH (KAFKA_TOPIC='halves', FORMAT='JSON', PARTITIONS=1)")
+        with self.deployment.sql.connect() as connection:
+            self.assertRaises(psycopg.Error, connection.execute, "INSERT INTO halves VALUES ('a'), (lpad('x', 2000000, 'y'))")
+            self.assertRaisesRegex(psycopg.NotSupportedError, "already taken effect.*max.request.size", connection.rollback)
+
+    def test_a_statement_fails_if_its_table_is_altered_before_its_commit(self):
+        first, second = self.deployment.servers
+        first.execute("CREATE TABLE altered (a int)")
+        with self.assertRaises(psycopg.errors.SerializationFailure), first.connection.cursor().copy("COPY altered FROM STDIN") as copy:
+            copy.write("1\n")
+            eventually(lambda: require_equal(outcome(second.connection, "ALTER TABLE altered ADD COLUMN b varchar(2)"), ("ALTER TABLE", None)))
+        self.assertEqual(outcome(first.connection, "INSERT INTO altered VALUES (2, 'abc')"), "22001")
+        self.assertEqual(first.execute("SELECT * FROM altered").fetchall(), [])
+
+    def test_a_prepared_change_with_a_stale_result_writes_nothing(self):
+        sql = self.deployment.sql
+        sql.execute("CREATE TABLE stale (n int); INSERT INTO stale VALUES (0)")
+        with sql.connect(autocommit=True) as connection:
+            connection.execute("UPDATE stale SET n = n + 1 RETURNING *", prepare=True)
+            sql.execute("ALTER TABLE stale ADD COLUMN m int")
+            self.assertRaises(psycopg.NotSupportedError, connection.execute, "UPDATE stale SET n = n + 1 RETURNING *", prepare=True)
+        self.assertEqual(sql.execute("SELECT n FROM stale").fetchall(), [(1,)])
+
+    def test_a_volatile_default_has_a_value_for_each_row(self):
+        sql = self.deployment.sql
+        sql.execute("CREATE TABLE generated (id uuid DEFAULT gen_random_uuid() PRIMARY KEY, r float8 DEFAULT random(), at timestamptz(6) DEFAULT now(), n int)")
+        sql.execute("INSERT INTO generated (n) SELECT generate_series(1, 3000)")
+        self.assertEqual(sql.execute("SELECT count(id), count(DISTINCT r), count(DISTINCT at) FROM generated").fetchall(), [(3000, 3000, 1)])
+        sql.execute("CREATE TABLE other (a int); DROP TABLE generated, public.other")
+
+    def test_a_small_parameter_cannot_expand_without_a_limit(self):
+        numbers = "{" + ",".join(["1e131000"] * 3000) + "}"
+        self.assertRaises(psycopg.errors.ProgramLimitExceeded, self.deployment.sql.execute, "SELECT %s::numeric[]", [numbers])
+
     def test_a_prepared_statement_fails_once_its_result_has_other_types(self):
         with self.deployment.sql.connect(autocommit=True) as connection:
             self.deployment.sql.execute("CREATE TABLE retyped (a int)")
@@ -124,6 +163,11 @@ class Tables(Comparison):
         sql = self.deployment.sql
         sql.execute("CREATE TABLE shared (id int PRIMARY KEY, a int) WITH (KAFKA_TOPIC='shared', FORMAT='JSON', PARTITIONS=2)")
         columns = ["a int UNIQUE", "a int CHECK (a > 0)", "a int REFERENCES items", "a serial", "a float8 PRIMARY KEY", "a timestamp(3)"]
+        columns += ["a int DEFAULT (SELECT max(id) FROM items)"]
         for statement in [*(f"CREATE TABLE rejected ({column})" for column in columns), "UPDATE shared SET a = 1", "DELETE FROM shared"]:
             with self.subTest(statement):
                 self.assertRaises(psycopg.NotSupportedError, sql.execute, statement)
+        self.assertRaisesRegex(psycopg.Error, "reserved", sql.execute, "CREATE TABLE rejected (_row_id int)")
+        self.assertRaisesRegex(psycopg.Error, "one value", sql.execute, "CREATE TABLE rejected (a int DEFAULT generate_series(1, 2))")
+        sql.execute("CREATE STREAM raw (quantity int) WITH (KAFKA_TOPIC='orders', FORMAT='JSON')")
+        self.assertRaisesRegex(psycopg.Error, "which table ORDERS owns", sql.execute, "INSERT INTO raw VALUES (1)")

@@ -15,7 +15,7 @@ use bytes::{Buf, BufMut};
 
 use super::timestamp::{self, DAY};
 use super::type_oids::{self, OID, TEXT, oid_of};
-use super::{Interval, TimeZone, ValueError, parse_text, to_text};
+use super::{Interval, TimeZone, ValueError, limited, parse_text, to_text};
 use crate::schema::{ExactType, SqlType};
 use crate::value::Value;
 
@@ -180,11 +180,8 @@ fn array_elements(mut bytes: &[u8], element: &SqlType) -> Result<Vec<Value>, Val
     if !type_oids::kind_of(element_oid).is_some_and(|kind| kind.has_values_of(element)) {
         return Err(ValueError::undefined("binary data has the wrong array element type"));
     }
-    let mut elements = Vec::new();
-    for _ in 0..count {
-        elements
-            .push(take_cell(&mut bytes)?.map_or(Ok(Value::Null), |cell| parse_binary(cell, element_oid))?);
-    }
+    let element = |_| take_cell(&mut bytes)?.map_or(Ok(Value::Null), |cell| parse_binary(cell, element_oid));
+    let elements = limited((0..count).map(element))?;
     if bytes.is_empty() { Ok(elements) } else { Err(malformed()) }
 }
 

@@ -26,5 +26,5 @@ pub use error::ValueError;
 pub use interval::Interval;
 pub use interval_input::IntervalUnit;
 pub use numeric::Numeric;
-pub use text::{float_text, padded, parse_assigned, parse_text, to_text, type_name};
+pub use text::{float_text, limited, padded, parse_assigned, parse_text, to_text, type_name};
 pub use time_zone::TimeZone;

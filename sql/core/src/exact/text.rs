@@ -7,7 +7,7 @@ use super::timestamp::{self, clock_text, date_text, micros_of, timestamp_text};
 use super::{Interval, IntervalUnit, Numeric, TimeZone, ValueError, jsonb, opaque};
 use crate::formats::response_json;
 use crate::schema::{ExactType, SqlType};
-use crate::value::Value;
+use crate::value::{Value, memory_bytes};
 
 /// Returns the name of a type, as `format_type` does.
 pub fn type_name(kind: &SqlType) -> String {
@@ -148,12 +148,29 @@ pub fn parse_text(text: &str, kind: &SqlType, zone: &TimeZone) -> Result<Value, 
         SqlType::Array(element) if !matches!(**element, SqlType::Array(_)) => {
             let parse =
                 |text: Option<String>| text.map_or(Ok(Value::Null), |text| parse_text(&text, element, zone));
-            Value::array(array_elements(text)?.into_iter().map(parse).collect::<Result<_, _>>()?)
+            Value::array(limited(array_elements(text)?.into_iter().map(parse))?)
         }
         SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_) => {
             return Err(ValueError::undefined(format!("text cannot be read as {kind}")));
         }
     })
+}
+
+/// Collects values that a client has sent. A short text such as `1e100000` can stand for a long one.
+pub fn limited(values: impl Iterator<Item = Result<Value, ValueError>>) -> Result<Vec<Value>, ValueError> {
+    const MAX_DECODED_BYTES: usize = 64 << 20;
+    let mut bytes = 0;
+    let counted = |value: Result<Value, ValueError>| {
+        bytes += value.as_ref().map_or(0, |value| memory_bytes(std::slice::from_ref(value)));
+        if bytes > MAX_DECODED_BYTES {
+            return Err(ValueError::undefined(format!(
+                "the values take more than {} MiB",
+                MAX_DECODED_BYTES >> 20
+            )));
+        }
+        value
+    };
+    values.map(counted).collect()
 }
 
 /// Accepts any unique prefix of a word.

@@ -14,3 +14,10 @@ pub use writer::{BINARY_TRAILER, write_row};
 
 /// The start of the binary format. Its flags and the length of an extension follow.
 pub const BINARY_SIGNATURE: &[u8] = b"PGCOPY\n\xff\r\n\0";
+/// The texts that programs write for a missing value. `tidemill load` takes the first two for NULL in every column.
+pub const NULL_MARKERS: [&str; 11] =
+    ["\\N", "NULL", "null", "NA", "N/A", "n/a", "#N/A", "None", "-", "?", "<NA>"];
+
+pub(crate) fn is_null_marker(text: &[u8]) -> bool {
+    NULL_MARKERS.iter().any(|marker| marker.as_bytes() == text)
+}

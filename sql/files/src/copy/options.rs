@@ -28,10 +28,13 @@ pub struct CopyOptions {
     pub escape: u8,
     /// Whether CSV has all values in quotes, except NULL.
     pub quotes_all: bool,
-    /// Whether CSV is read as a file of another program: a quote counts only at the start of a field, and `\.` is data.
+    /// Whether CSV is a file of another program: a quote counts only at the start of a field, `\.` is data, and text that
+    /// is one of [`NULL_MARKERS`](super::NULL_MARKERS) is written in quotes.
     pub is_foreign: bool,
     /// Whether the spaces at the start of a CSV field are no part of it.
     pub skips_spaces: bool,
+    /// Whether a quote is an ordinary character in an input.
+    pub ignores_quotes: bool,
 }
 
 impl CopyOptions {
@@ -49,6 +52,7 @@ impl CopyOptions {
             quotes_all: false,
             is_foreign: false,
             skips_spaces: false,
+            ignores_quotes: false,
         }
     }
 }

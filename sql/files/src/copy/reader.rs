@@ -33,6 +33,8 @@ struct Field {
 pub struct Fields {
     bytes: Vec<u8>,
     fields: Vec<Field>,
+    /// Whether a field continues after its closing quote, as `"Al" Smith` does.
+    pub(crate) has_text_after_quote: bool,
 }
 
 impl Fields {
@@ -60,6 +62,7 @@ impl Fields {
     pub fn clear(&mut self) {
         self.bytes.clear();
         self.fields.clear();
+        self.has_text_after_quote = false;
     }
 
     pub fn push(&mut self, field: Option<&[u8]>, is_quoted: bool) {
@@ -222,14 +225,15 @@ impl<R: BufRead> RowReader<R> {
     }
 
     fn csv_row(&mut self, fields: &mut Fields) -> Result<(), CopyError> {
-        let CopyOptions { delimiter, quote, is_foreign, skips_spaces, .. } = self.options;
+        let CopyOptions { delimiter, quote, is_foreign, skips_spaces, ignores_quotes, .. } = self.options;
         let mut position = 0;
         let mut start = 0;
         let mut is_quoted = false;
         loop {
             let byte = self.text.get(position).copied().unwrap_or(b'\n');
             position += 1;
-            if byte == quote && !(is_foreign && (is_quoted || fields.bytes.len() > start)) {
+            if byte == quote && !ignores_quotes && !(is_foreign && (is_quoted || fields.bytes.len() > start))
+            {
                 is_quoted = true;
                 position = self.quoted_part(position, &mut fields.bytes)?;
             } else if byte == delimiter || byte == b'\n' || byte == b'\r' {
@@ -241,6 +245,7 @@ impl<R: BufRead> RowReader<R> {
                 start = fields.bytes.len();
                 is_quoted = false;
             } else if !(skips_spaces && byte == b' ' && !is_quoted && fields.bytes.len() == start) {
+                fields.has_text_after_quote |= is_quoted && byte != b' ';
                 fields.bytes.push(byte);
             }
         }

@@ -3,7 +3,7 @@
 use bytes::BufMut;
 use tidemill_sql_core::exact::binary::put_cell;
 
-use super::{CopyFormat, CopyOptions};
+use super::{CopyFormat, CopyOptions, is_null_marker};
 
 pub const BINARY_TRAILER: &[u8] = &[0xff, 0xff];
 
@@ -46,7 +46,8 @@ pub(crate) fn write_text(output: &mut Vec<u8>, delimiter: u8, field: &[u8]) {
 
 fn write_csv(output: &mut Vec<u8>, options: &CopyOptions, field: &[u8]) {
     let is_special = |byte: &u8| [options.delimiter, options.quote, b'\n', b'\r'].contains(byte);
-    let is_ambiguous = field == options.null.as_bytes() || field == b"\\.";
+    let is_ambiguous =
+        field == options.null.as_bytes() || field == b"\\." || (options.is_foreign && is_null_marker(field));
     if !options.quotes_all && !is_ambiguous && !field.iter().any(is_special) {
         return output.extend_from_slice(field);
     }

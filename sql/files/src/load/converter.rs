@@ -78,7 +78,7 @@ impl Converter<'_> {
         let cell = self.records.cell(column.position).filter(|cell| {
             let text = cell.text.trim_ascii();
             let is_marker = column.null_markers.iter().any(|marker| marker.as_bytes() == text);
-            if is_text {
+            if is_text || (column.conversion == Conversion::Json && !text.is_empty()) {
                 !is_marker || cell.form == Form::Quoted
             } else {
                 !is_marker && !(text.is_empty() && cell.form != Form::JsonString)

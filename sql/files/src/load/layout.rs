@@ -8,8 +8,7 @@ use super::input::Text;
 use super::options::LoadOptions;
 use super::readings::{TYPES, readings_of};
 use super::records::is_blank;
-use super::survey::NULL_MARKERS;
-use crate::copy::{CopyFormat, CopyOptions, Fields, RowReader};
+use crate::copy::{CopyFormat, CopyOptions, Fields, RowReader, is_null_marker};
 
 const SAMPLE_BYTES: u64 = 1 << 20;
 const SAMPLE_ROWS: usize = 1_000;
@@ -34,6 +33,10 @@ pub(super) struct DelimitedLayout {
     pub(super) quotes_all: bool,
     /// Whether text above `start_line` was skipped without an option that says so.
     pub(super) has_preamble: bool,
+    /// Whether the last fields of a row may be missing.
+    pub(super) fills_rows: bool,
+    /// Whether it has one column, and the same number of spaces in each line.
+    pub(super) looks_space_separated: bool,
 }
 
 struct SampleRow {
@@ -55,7 +58,24 @@ impl SampleRow {
     }
 
     fn is_missing(&self, index: usize) -> bool {
-        self.cell(index).is_empty() || NULL_MARKERS.iter().any(|marker| marker.as_bytes() == self.cell(index))
+        self.cell(index).is_empty() || is_null_marker(self.cell(index))
+    }
+
+    fn is_comment(&self) -> bool {
+        self.fields.len() == 1 && self.cell(0).starts_with(b"#")
+    }
+
+    fn cells(&self) -> impl Iterator<Item = &[u8]> {
+        (0..self.fields.len()).map(|index| self.cell(index))
+    }
+
+    /// Returns whether its numbers are several ascending years, as the titles of a time series are.
+    fn has_years(&self) -> bool {
+        let numbers: Vec<&[u8]> = self.cells().filter(|cell| readings_of(cell) & TYPES != 0).collect();
+        let is_year = |cell: &&[u8]| matches!(cell, [b'1' | b'2', rest @ ..] if rest.len() == 3 && rest.iter().all(u8::is_ascii_digit));
+        numbers.len() > 1
+            && numbers.iter().all(is_year)
+            && numbers.is_sorted_by(|earlier, later| earlier < later)
     }
 }
 
@@ -66,7 +86,7 @@ struct Sample {
 }
 
 impl Sample {
-    fn of(text: &[u8], delimiter: u8, skipped_lines: u64) -> Self {
+    fn of(text: &[u8], delimiter: u8, skipped_lines: u64, ignores_quotes: bool) -> Self {
         let first_line = text
             .split(|byte| b"\r\n".contains(byte))
             .skip(skipped_lines as usize)
@@ -74,8 +94,13 @@ impl Sample {
         let is_spaced =
             |line: &[u8]| line.split(|byte| *byte == delimiter).skip(1).all(|field| field.starts_with(b" "));
         let skips_spaces = first_line.is_some_and(is_spaced);
-        let options =
-            CopyOptions { delimiter, is_foreign: true, skips_spaces, ..CopyOptions::of(CopyFormat::Csv) };
+        let options = CopyOptions {
+            delimiter,
+            is_foreign: true,
+            skips_spaces,
+            ignores_quotes,
+            ..CopyOptions::of(CopyFormat::Csv)
+        };
         let mut reader = RowReader::new(text, options.clone());
         let mut rows = Vec::new();
         let mut fields = Fields::default();
@@ -86,6 +111,10 @@ impl Sample {
                 rows.push(SampleRow { line: reader.line(), fields: fields.clone() });
             }
         }
+        // Most programs write TSV without quotes, so that a value can start with one.
+        if delimiter == b'\t' && rows.iter().any(|row| row.fields.has_text_after_quote) {
+            return Self::of(text, delimiter, skipped_lines, true);
+        }
         Self { options, rows }
     }
 
@@ -95,44 +124,85 @@ impl Sample {
 
     /// Returns the most frequent number of fields; of two, that which occurs first.
     fn width(&self) -> usize {
-        let widths = self.rows.iter().take(2 * MAX_TITLE_ROWS).map(|row| row.fields.len());
-        widths.min_by_key(|width| Reverse(self.count_of_width(*width))).unwrap_or(0)
+        let widths = self
+            .rows
+            .iter()
+            .filter(|row| !row.is_comment())
+            .take(2 * MAX_TITLE_ROWS)
+            .map(|row| row.fields.len());
+        widths.min_by_key(|width| Reverse(self.count_of_width(*width))).unwrap_or(1)
     }
 
-    /// Rates the delimiter by the rows that have the same number of fields, and then by that number.
-    fn score(&self) -> [usize; 2] {
-        let width = self.width().max(self.rows.first().map_or(0, |first| first.fields.len()));
-        if width > 1 { [self.count_of_width(width), width] } else { [0, 0] }
+    /// Rates the delimiter by the rows that have its usual number of fields or that of the first row, then by the usual number,
+    /// and then by the fields that are numbers or dates.
+    fn score(&self) -> [usize; 3] {
+        let width = self.width();
+        let first_width = self.rows.first().map_or(0, |first| first.fields.len());
+        let fitting = self
+            .rows
+            .iter()
+            .filter(|row| row.fields.len() > 1 && [width, first_width].contains(&row.fields.len()));
+        let typed = self.rows.iter().flat_map(SampleRow::cells).filter(|cell| readings_of(cell) & TYPES != 0);
+        if width.max(first_width) > 1 { [fitting.count(), width, typed.count()] } else { [0; 3] }
     }
 
-    /// A row is a header if it has text above a column of numbers or dates. If no column is such, it is a header unless
-    /// it has a number or date itself, or a value that its column repeats.
+    /// Returns whether a row has text above a column of numbers or dates.
+    fn has_title_above_values(&self, position: usize) -> bool {
+        let row = &self.rows[position];
+        let is_typed_column = |index: usize| {
+            let present = self.rows[position + 1..].iter().filter(|row| !row.is_missing(index));
+            2 * present.clone().filter(|row| row.is_typed(index)).count() > present.count()
+        };
+        (0..row.fields.len())
+            .any(|index| !row.is_missing(index) && !row.is_typed(index) && is_typed_column(index))
+    }
+
+    /// A row is a header if it has titles above values, or years that the next row lacks. Otherwise it is a header unless it has
+    /// a number or date, or a value that its column repeats in other rows.
     fn is_header(&self, position: usize) -> bool {
         let row = &self.rows[position];
         let below = &self.rows[position + 1..];
-        let is_typed_column = |index: usize| {
-            let present = below.iter().filter(|row| !row.is_missing(index));
-            2 * present.clone().filter(|row| row.is_typed(index)).count() > present.count()
-        };
         let is_repeated = |index: usize| {
-            10 * below.iter().filter(|other| other.cell(index) == row.cell(index)).count() > below.len()
+            let repeating = below
+                .iter()
+                .filter(|other| other.cell(index) == row.cell(index) && !other.cells().eq(row.cells()));
+            10 * repeating.count() > below.len()
         };
         let mut filled = (0..row.fields.len()).filter(|index| !row.is_missing(*index));
-        filled.clone().any(|index| !row.is_typed(index) && is_typed_column(index))
+        self.has_title_above_values(position)
+            || (row.has_years() && below.first().is_some_and(|next| !next.has_years()))
             || !filled.any(|index| row.is_typed(index) || is_repeated(index))
     }
 
-    /// Returns the number of rows above the header: those of another width, and those that are mostly empty and are
-    /// followed by a fuller header.
+    /// Returns the number of rows above the header: narrower ones, and mostly empty ones if titles above values follow.
     fn preamble_length(&self) -> usize {
         let width = self.width();
-        let first = &self.rows[0];
-        let is_full = |row: &SampleRow| row.fields.len() == width && 2 * row.filled_count() > width;
-        let has_only_text = |row: &SampleRow| !(0..width).any(|index| row.is_typed(index));
-        let header = self.rows.iter().take(MAX_TITLE_ROWS).position(is_full);
-        let header =
-            header.filter(|position| has_only_text(&self.rows[*position]) && self.is_header(*position));
-        header.filter(|_| first.fields.len() <= width).unwrap_or(0)
+        let is_full = |row: &SampleRow| {
+            row.fields.len() == width && 2 * row.filled_count() > width && !row.is_comment()
+        };
+        let Some(position) = self.rows.iter().take(MAX_TITLE_ROWS).position(is_full) else { return 0 };
+        let header = &self.rows[position];
+        let has_titles = header.has_years() || !(0..width).any(|index| header.is_typed(index));
+        let is_narrow = |row: &SampleRow| row.fields.len() < width || row.is_comment();
+        let is_evident = self.rows[..position].iter().all(is_narrow) || self.has_title_above_values(position);
+        let is_found =
+            has_titles && is_evident && self.is_header(position) && self.rows[0].fields.len() <= width;
+        if is_found { position } else { 0 }
+    }
+
+    /// Returns whether more than a tenth of the rows, and at least two, end before the last column.
+    fn has_short_rows(&self, position: usize) -> bool {
+        let width = self.rows[position].fields.len();
+        let count =
+            self.rows[position..].iter().filter(|row| row.fields.len() < width && !row.is_comment()).count();
+        count > 1 && 10 * count > self.rows.len()
+    }
+
+    fn looks_space_separated(&self) -> bool {
+        let word_count =
+            |row: &SampleRow| row.cell(0).split(|byte| *byte == b' ').filter(|word| !word.is_empty()).count();
+        let first_count = self.rows.first().map_or(0, word_count);
+        first_count > 1 && self.rows.iter().all(|row| row.fields.len() == 1 && word_count(row) == first_count)
     }
 }
 
@@ -172,7 +242,9 @@ impl DelimitedLayout {
         let skipped_lines = options.skipped_lines.unwrap_or(declared.is_some().into());
         let delimiters =
             options.delimiter.or(declared).map_or(DELIMITERS.to_vec(), |delimiter| vec![delimiter]);
-        let samples = delimiters.into_iter().map(|delimiter| Sample::of(text, delimiter, skipped_lines));
+        let samples = delimiters
+            .into_iter()
+            .map(|delimiter| Sample::of(text, delimiter, skipped_lines, options.ignores_quotes));
         let sample = samples.min_by_key(|sample| Reverse(sample.score())).expect("there is a delimiter");
         let Some(first) = sample.rows.first() else {
             let mut reader = RowReader::new(text, sample.options);
@@ -180,7 +252,7 @@ impl DelimitedLayout {
                 .read(&mut Fields::default())
                 .map_or_else(|cause| LoadError::Malformed { line: 1, cause }, |_| LoadError::Empty));
         };
-        let is_stated = options.skipped_lines.is_some() || options.has_header == Some(false);
+        let is_stated = options.skipped_lines.is_some() || options.has_header.is_some();
         let position = if is_stated { 0 } else { sample.preamble_length() };
         let start = &sample.rows[position];
         let width = sample.width();
@@ -206,6 +278,8 @@ impl DelimitedLayout {
             has_header,
             quotes_all: sample.rows[position..].iter().all(is_quoted),
             has_preamble: position > 0,
+            fills_rows: options.fills_rows || sample.has_short_rows(position),
+            looks_space_separated: sample.looks_space_separated(),
             options: sample.options.clone(),
         })
     }

@@ -28,4 +28,8 @@ pub struct LoadOptions {
     pub decimal_mark: Option<DecimalMark>,
     /// Whether the spaces around unquoted text are removed.
     pub trims: bool,
+    /// Whether the last fields of a row may be missing.
+    pub fills_rows: bool,
+    /// Whether a quote is an ordinary character.
+    pub ignores_quotes: bool,
 }

@@ -3,7 +3,7 @@
 use encoding_rs::UTF_8;
 use serde::{Deserialize, Serialize};
 
-use super::error::LoadError;
+use super::error::{LoadError, Place};
 use super::layout::Layout;
 use super::names::normalized;
 use super::options::{DateOrder, DecimalMark, LoadOptions};
@@ -11,8 +11,11 @@ use super::readings::{
     BIGINT, BOOLEAN, DATE, DAY_FIRST, DECIMAL_COMMA, DOUBLE, GROUPED, MONTH_FIRST, NUMBERS, NUMERIC, ORDERS,
     Readings, TIME, TIMESTAMP, TIMESTAMPTZ, TYPES,
 };
-use super::survey::{ColumnSurvey, NULL_MARKERS, Survey, UNIVERSAL_MARKERS};
+use super::survey::{ColumnSurvey, Survey, UNIVERSAL_MARKERS};
+use crate::copy::NULL_MARKERS;
 
+const TIMESTAMP_TYPE: &str = "TIMESTAMP WITHOUT TIME ZONE";
+const TIME_TYPE: &str = "TIME WITHOUT TIME ZONE";
 /// The first type that all values of a column fit is taken.
 const INFERRED_TYPES: [(Readings, &str); 9] = [
     (BOOLEAN, "BOOLEAN"),
@@ -21,9 +24,9 @@ const INFERRED_TYPES: [(Readings, &str); 9] = [
     (DOUBLE, "DOUBLE PRECISION"),
     (GROUPED | DECIMAL_COMMA, "NUMERIC"),
     (DATE, "DATE"),
-    (TIMESTAMP, "TIMESTAMP(6)"),
+    (TIMESTAMP, TIMESTAMP_TYPE),
     (TIMESTAMPTZ, "TIMESTAMPTZ"),
-    (TIME, "TIME(6)"),
+    (TIME, TIME_TYPE),
 ];
 const NUMBER_TYPES: [&str; 9] =
     ["int", "bigint", "smallint", "numeric", "dec", "real", "double", "float", "money"];
@@ -64,6 +67,8 @@ pub struct LoadPlan {
     pub columns: Vec<PlannedColumn>,
     /// It includes the rows that will be rejected.
     pub row_count: u64,
+    /// The rows that will be rejected whatever their types.
+    pub malformed_count: u64,
     /// The decisions that a user may want to change.
     pub warnings: Vec<String>,
     pub(super) survey: Survey,
@@ -85,6 +90,18 @@ fn markers_in(bits: u16) -> impl Iterator<Item = &'static str> {
         .enumerate()
         .filter(move |(index, _)| bits & 1 << index != 0)
         .map(|(_, marker)| marker)
+}
+
+/// In a stream, the short names have ksqlDB's meaning: milliseconds, and no limit on the length.
+fn unambiguous(type_name: &str) -> String {
+    let upper = type_name.trim().to_ascii_uppercase();
+    match upper.as_str() {
+        "TIMESTAMP" | "TIMESTAMP(6)" => TIMESTAMP_TYPE.to_owned(),
+        "TIME" | "TIME(6)" => TIME_TYPE.to_owned(),
+        _ => upper
+            .strip_prefix("VARCHAR")
+            .map_or(type_name.to_owned(), |rest| format!("CHARACTER VARYING{rest}")),
+    }
 }
 
 impl ColumnSurvey {
@@ -166,7 +183,7 @@ impl Planner<'_> {
         let type_name = declared.unwrap_or(column.inferred_type());
         let conversion = self.conversion(column, type_name)?;
         let is_text = conversion == Conversion::Text;
-        let markers = if is_text { column.markers & self.markers } else { column.markers };
+        let markers = if is_text { column.unquoted_markers & self.markers } else { column.markers };
         let name = &column.name;
         if is_text {
             self.warn_about_text(column, declared.is_none());
@@ -188,28 +205,37 @@ impl Planner<'_> {
 
     fn warn_about_text(&mut self, column: &ColumnSurvey, is_inferred: bool) {
         let name = &column.name;
-        for marker in markers_in(column.markers & !self.markers) {
+        for marker in markers_in(column.unquoted_markers & !self.markers) {
             self.warnings
                 .push(format!("column {name} keeps {marker:?} as text; --null '{marker}' makes it NULL"));
         }
         if let Some(place) = column.first_padded.as_ref().filter(|_| !self.options.trims) {
             self.warnings.push(format!("{place}: the spaces around the text are kept; --trim removes them"));
         }
-        let cause = match (&column.first_untyped, &column.first_short_year) {
+        let has_leading_zero = |place: &Place| {
+            place.value.as_ref().is_some_and(
+                |value| matches!(value.as_bytes(), [b'0', rest @ ..] if rest.iter().all(u8::is_ascii_digit)),
+            )
+        };
+        let warning = match (&column.first_untyped, &column.first_short_year) {
             _ if !is_inferred => return,
             _ if column.orders == 0 => {
-                format!("column {name} has dates with the day first and with the month first")
+                format!("column {name} has dates with the day first and with the month first, so it is text")
             }
             (Some(untyped), Some(place)) if untyped == place => {
-                format!("{place}: a date needs a year of four digits")
+                format!("{place}: a date needs a year of four digits, so the column is text")
             }
-            (Some(place), _) if column.is_mostly_typed() => {
-                format!("{place}: it does not have the type of the other values")
+            (Some(place), _) if column.is_mostly_typed() && has_leading_zero(place) => {
+                format!(
+                    "{place}: the column is text, to keep the leading zero; --type {name}=bigint drops it"
+                )
             }
+            (Some(place), _) if column.is_mostly_typed() => format!(
+                "{place}: it does not have the type of the other values, so the column is text; --type {name}=TYPE rejects such rows instead"
+            ),
             _ => return,
         };
-        self.warnings
-            .push(format!("{cause}, so the column is text; --type {name}=TYPE rejects such rows instead"));
+        self.warnings.push(warning);
     }
 }
 
@@ -249,11 +275,28 @@ impl Survey {
                     "the text above the header in line {line} is skipped; --skip-lines overrides that"
                 ));
             }
+            if layout.fills_rows && !options.fills_rows {
+                warnings
+                    .push("many rows end before the last column; their missing fields are NULL".to_owned());
+            }
+            if layout.looks_space_separated && options.delimiter.is_none() {
+                warnings.push(
+                    "each line is loaded as one value; --delimiter ' ' splits it at its spaces".to_owned(),
+                );
+            }
             if !layout.has_header && options.has_header.is_none() {
                 warnings.push(format!(
                     "line {line} looks like data, so it is loaded as a row; --header makes it the header"
                 ));
             }
+        }
+        if let Some(line) = self.doubtful_quotes {
+            warnings.push(format!(
+                "line {line} has quotes that may be part of its text; --no-quotes reads all quotes as text"
+            ));
+        }
+        if self.valueless_count > 0 {
+            warnings.push(format!("lines without any value are skipped: {}", self.valueless_count));
         }
         if let Some(line) = self.repeated_header {
             warnings.push(format!("line {line} repeats the header; such lines are skipped"));
@@ -295,7 +338,7 @@ impl Survey {
         };
         let mut declared = Vec::new();
         for (name, type_name) in &options.types {
-            declared.push((self.column_name(name)?, type_name.as_str()));
+            declared.push((self.column_name(name)?, unambiguous(type_name)));
         }
         let mut columns = Vec::new();
         for (position, column) in self.columns.iter().enumerate() {
@@ -306,8 +349,10 @@ impl Survey {
                 continue;
             }
             let existing = target.map(|target| self.target_of(position, target)).transpose()?;
-            let stated =
-                declared.iter().rfind(|(name, _)| *name == column.name).map(|(_, type_name)| *type_name);
+            let stated = declared
+                .iter()
+                .rfind(|(name, _)| *name == column.name)
+                .map(|(_, type_name)| type_name.as_str());
             let planned =
                 planner.column(column, position, existing.map(|known| &*known.type_name).or(stated))?;
             columns.push(PlannedColumn {
@@ -327,6 +372,7 @@ impl Survey {
         Ok(LoadPlan {
             columns,
             row_count: self.row_count,
+            malformed_count: self.malformed_count,
             warnings: planner.warnings,
             trims: options.trims,
             survey: self,

@@ -71,6 +71,8 @@ pub(super) struct Records<'a> {
     /// Why the current row has no cells.
     pub(super) defect: Option<String>,
     has_read_row: bool,
+    /// The skipped lines that have delimiters, or that lie between the rows of a single column.
+    pub(super) valueless_count: u64,
 }
 
 impl<'a> Records<'a> {
@@ -88,6 +90,7 @@ impl<'a> Records<'a> {
             fields: Fields::default(),
             defect: None,
             has_read_row: false,
+            valueless_count: 0,
         };
         if let Layout::Delimited(layout) = layout {
             records.titles.clone_from(&layout.titles);
@@ -120,12 +123,17 @@ impl<'a> Records<'a> {
         if let Layout::JsonLines = self.layout {
             return self.next_object();
         }
+        let mut blank_count = 0;
         while self.reader.read(&mut self.fields).map_err(|cause| self.malformed(cause))? {
             let width = self.titles.len();
             // `""` is how a file of one column writes an empty row.
             if is_blank(&self.fields) && !(width == 1 && self.fields.is_quoted(0)) {
+                self.valueless_count += u64::from(self.fields.len() > 1);
+                blank_count += u64::from(width == 1);
                 continue;
             }
+            self.valueless_count += blank_count;
+            let fills_rows = matches!(self.layout, Layout::Delimited(layout) if layout.fills_rows);
             let is_filled =
                 |index: usize| self.fields.get(index).is_some_and(|field| !field.trim_ascii().is_empty());
             let lacks_column = self
@@ -133,12 +141,27 @@ impl<'a> Records<'a> {
                 .iter()
                 .skip(self.fields.len())
                 .any(|title| !title.is_empty() || !self.has_header());
-            if lacks_column || (width..self.fields.len()).any(is_filled) {
-                self.defect = Some(format!("the number of fields is {}, not {width}", self.fields.len()));
+            let count = self.fields.len();
+            if lacks_column && !fills_rows {
+                self.defect = Some(format!(
+                    "the number of fields is {count}, not {width}; --fill makes the missing ones NULL"
+                ));
+            } else if (width..count).any(is_filled) {
+                self.defect = Some(format!("the number of fields is {count}, not {width}"));
             }
             return Ok(true);
         }
         Ok(false)
+    }
+
+    /// Returns whether a field continues after its closing quote, or seems to have taken in the rows of a TSV file.
+    pub(super) fn has_doubtful_quotes(&self) -> bool {
+        let is_tabbed = matches!(self.layout, Layout::Delimited(layout) if layout.options.delimiter == b'\t');
+        let spans_rows = |index: usize| {
+            self.fields.is_quoted(index)
+                && self.fields.get(index).is_some_and(|text| text.contains(&b'\n') && text.contains(&b'\t'))
+        };
+        self.fields.has_text_after_quote || (is_tabbed && (0..self.fields.len()).any(spans_rows))
     }
 
     fn has_header(&self) -> bool {

@@ -12,10 +12,9 @@ use super::readings::{
     has_nanoseconds, readings_of,
 };
 use super::records::{Cell, Form, Records};
+use crate::copy::NULL_MARKERS;
 
-/// The texts that programs write for a missing value. The first two are NULL in every column.
-pub(super) const NULL_MARKERS: [&str; 11] =
-    ["\\N", "NULL", "null", "NA", "N/A", "n/a", "#N/A", "None", "-", "?", "<NA>"];
+/// A bit for each of the [`NULL_MARKERS`] that is NULL in every column.
 pub(super) const UNIVERSAL_MARKERS: u16 = 0b11;
 /// A text column is still examined for this many values, to tell whether most of them have a type.
 const MIN_EXAMINED_VALUES: u64 = 100;
@@ -31,6 +30,8 @@ pub(super) struct ColumnSurvey {
     typed_count: u64,
     /// A bit for each of `NULL_MARKERS` that occurs.
     pub(super) markers: u16,
+    /// Those that occur without quotes. Only these can be NULL among text.
+    pub(super) unquoted_markers: u16,
     /// The orders that all numeric dates with a valid one have.
     pub(super) orders: Readings,
     pub(super) has_nested: bool,
@@ -55,6 +56,7 @@ impl ColumnSurvey {
             examined_count: 0,
             typed_count: 0,
             markers: 0,
+            unquoted_markers: 0,
             orders: ORDERS,
             has_nested: false,
             first_untyped: None,
@@ -68,7 +70,7 @@ impl ColumnSurvey {
     }
 
     pub(super) fn is_mostly_typed(&self) -> bool {
-        2 * self.typed_count > self.examined_count
+        self.typed_count > 0 && 2 * self.typed_count >= self.examined_count
     }
 
     fn add(&mut self, cell: &Cell<'_>, line: u64, options: &LoadOptions) {
@@ -79,6 +81,7 @@ impl ColumnSurvey {
         if let Some(index) = NULL_MARKERS.iter().position(|marker| may_be_marker && marker.as_bytes() == text)
         {
             self.markers |= 1 << index;
+            self.unquoted_markers |= u16::from(cell.form == Form::Plain) << index;
             return;
         }
         if (is_field && text.is_empty())
@@ -137,6 +140,12 @@ pub struct Survey {
     pub(super) total_row: Option<Place>,
     /// The first row that repeats the header, as in files that were concatenated.
     pub(super) repeated_header: Option<u64>,
+    /// The first row whose quotes may be no quotes.
+    pub(super) doubtful_quotes: Option<u64>,
+    /// The number of rows that have no cells, and are rejected.
+    pub(super) malformed_count: u64,
+    /// The number of lines that are skipped, although they may be rows of NULLs.
+    pub(super) valueless_count: u64,
 }
 
 impl Survey {
@@ -152,14 +161,20 @@ impl Survey {
         let mut row_count = 0;
         let mut total_row = None;
         let mut repeated_header = None;
+        let mut doubtful_quotes = None;
+        let mut malformed_count = 0;
         add_columns(&mut columns, &records.titles);
         while records.advance()? {
             add_columns(&mut columns, &records.titles);
             row_count += 1;
+            let line = records.line();
+            if doubtful_quotes.is_none() && records.has_doubtful_quotes() {
+                doubtful_quotes = Some(line);
+            }
             if records.defect.is_some() {
+                malformed_count += 1;
                 continue;
             }
-            let line = records.line();
             let label = (0..columns.len()).find_map(|index| records.cell(index));
             let is_total = |label: &Cell<'_>| {
                 TOTAL_WORDS.iter().any(|word| word.as_bytes().eq_ignore_ascii_case(label.text.trim_ascii()))
@@ -174,8 +189,19 @@ impl Survey {
                 records.cell(index).inspect(|cell| column.add(cell, line, options));
             }
         }
+        let valueless_count = records.valueless_count;
         drop(records);
-        Ok(Self { encoding, layout, columns, row_count, total_row, repeated_header })
+        Ok(Self {
+            encoding,
+            layout,
+            columns,
+            row_count,
+            total_row,
+            repeated_header,
+            doubtful_quotes,
+            malformed_count,
+            valueless_count,
+        })
     }
 }
 

@@ -34,7 +34,7 @@ fn the_ways_to_save_a_table_give_the_same_rows() {
     let expected = "name TEXT, seats BIGINT\nZoë|55\nB|\\N";
     for file in [
         plain,
-        "\u{feff}Name,SEATS \r\nZoë,55\r\n\r\n   \r\nB,NA\r\n,\r\n",
+        "\u{feff}Name,SEATS \r\nZoë,55\r\n\r\n   \r\nB,NA\r\n",
         "name,seats\rZoë,55\rB,",
         "name;seats;\nZoë;55;\nB;n/a;\n",
         "sep=|\nname|seats\nZoë|55\nB|NULL\n",
@@ -65,10 +65,10 @@ fn a_type_is_inferred_only_if_it_loses_nothing() {
         ("true\nFALSE", "BOOLEAN"),
         ("2024-02-29\n2024/3/1\n5 Mar 2024", "DATE"),
         ("2023-02-29\n2023-02-30", "TEXT"),
-        ("2024-02-29\n2024-02-29T23:00:00.5", "TIMESTAMP(6)"),
+        ("2024-02-29\n2024-02-29T23:00:00.5", "TIMESTAMP WITHOUT TIME ZONE"),
         ("2024-02-29 10:00Z\n2024-02-29T23:00:00+0530", "TIMESTAMPTZ"),
         ("2024-02-29 10:00Z\n2024-02-29 10:00", "TEXT"),
-        ("9:30\n11:45:10 PM", "TIME(6)"),
+        ("9:30\n11:45:10 PM", "TIME WITHOUT TIME ZONE"),
         ("1.2.3\n10.0.0.1", "TEXT"),
     ] {
         assert_eq!(
@@ -90,7 +90,7 @@ fn an_ambiguous_date_needs_an_option_or_another_date_of_its_column() {
     assert_eq!(loaded_with(file.as_bytes(), &stated).unwrap(), "id BIGINT, day DATE\n1|2024-01-02");
     assert_eq!(
         loaded(format!("{file}2,13/02/2024 8:00\n")),
-        "id BIGINT, day TIMESTAMP(6)\n1|2024-02-01\n2|2024-02-13 8:00"
+        "id BIGINT, day TIMESTAMP WITHOUT TIME ZONE\n1|2024-02-01\n2|2024-02-13 8:00"
     );
     assert!(
         loaded("id,day\n1,13/02/2024\n2,02/13/2024\n")
@@ -156,7 +156,7 @@ fn the_header_is_found_and_its_titles_become_names() {
 fn a_malformed_row_is_rejected_with_its_line() {
     assert_eq!(
         loaded("a,b\n\"x\ny\",1\n5\" nail,2\nz\nz,3,4\nw,5\n"),
-        "a TEXT, b BIGINT\nx\\ny|1\n5\" nail|2\nw|5\nrejected line 5: the number of fields is 1, not 2\nrejected line 6: the number of fields is 3, not 2"
+        "a TEXT, b BIGINT\nx\\ny|1\n5\" nail|2\nw|5\nrejected line 5: the number of fields is 1, not 2; --fill makes the missing ones NULL\nrejected line 6: the number of fields is 3, not 2"
     );
     assert!(loaded("a,b\nx,1\n\"y,2\n").starts_with("error: line 3:"));
     assert!(loaded("{\"a\":1}\n{\"a\":\n").contains("rejected line 2: invalid JSON"));
@@ -183,4 +183,45 @@ fn another_encoding_is_detected_and_named() {
         "name TEXT, city TEXT\nJosé Müller|São Paulo\nFrançois|Besançon\nwarning: the file is not UTF-8"
     ));
     assert!(loaded(b"name\nJos\xc3\xa9\nM\xc3\xbcller\nx\xff\n").contains("José\nMüller"));
+}
+
+#[test]
+fn no_row_is_skipped_or_merged_without_a_warning() {
+    assert_eq!(
+        loaded("a,b\n1,2\n,\n3,4\n"),
+        "a BIGINT, b BIGINT\n1|2\n3|4\nwarning: lines without any value are skipped: 1"
+    );
+    assert!(loaded("a\n1\n\n3\n\n").ends_with("skipped: 1"));
+    assert!(
+        loaded("id\tname\n1\t\"5 inch\n2\tb\n3\t6 inch\"\n")
+            .contains("line 2 has quotes that may be part of its text")
+    );
+    assert_eq!(loaded("id\tname\n1\t\"Al\" Smith\n"), "id BIGINT, name TEXT\n1|\"Al\" Smith");
+    assert!(loaded("ann,,\nbob,,\ncarl,rome,x\ndan,oslo,y\n").contains("carl|rome|x"));
+    assert!(loaded("1,a|b\n2,c|d\n").starts_with("column1 BIGINT, column2 TEXT\n1|a|b\n2|c|d\n"));
+    assert!(loaded("a b\n1 2\n").contains("--delimiter ' '"));
+}
+
+#[test]
+fn comments_years_and_repetitions_do_not_hide_the_header() {
+    assert!(
+        loaded("# one\n# two\na,b\n1,2\n# three\n3,4\n")
+            .starts_with("a BIGINT, b BIGINT\n1|2\n3|4\nrejected line 5")
+    );
+    assert_eq!(
+        loaded("country,2019,2020\nChad,6.1,6.0\n"),
+        "country TEXT, 2019 NUMERIC, 2020 NUMERIC\nChad|6.1|6.0"
+    );
+    assert!(
+        loaded("name,city\nAnn,Rome\nname,city\n")
+            .starts_with("name TEXT, city TEXT\nAnn|Rome\nwarning: line 3 repeats")
+    );
+}
+
+#[test]
+fn rows_that_omit_their_last_fields_are_filled_if_many_do() {
+    assert!(
+        loaded("a,b,c\n1,2,3\n4,5\n6,7\n")
+            .starts_with("a BIGINT, b BIGINT, c BIGINT\n1|2|3\n4|5|\\N\n6|7|\\N\nwarning: many rows")
+    );
 }

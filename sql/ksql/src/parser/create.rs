@@ -265,15 +265,31 @@ impl Parser<'_> {
             return Ok(Statement::RefreshTable(name));
         }
         let columns = self.list(|parser| {
-            parser.expect("ADD")?;
-            // `COLUMN` is an optional keyword, but also a valid column name.
-            if parser.is("COLUMN") && parser.is_name_after(1) && !ends_option(parser) {
-                parser.advance();
-            }
+            parser.add_keywords()?;
             let span = parser.token().span;
-            Ok((parser.name()?, parser.column_type()?, span))
+            let column = (parser.name()?, parser.column_type()?, span);
+            if parser.is("DEFAULT") || parser.is("NOT") {
+                let message = "a default or a constraint is not supported in ADD COLUMN; the column is NULL in the existing rows";
+                return Err(parser.invalid(parser.token().span, message));
+            }
+            Ok(column)
         })?;
         Ok(Statement::AlterSource { kind, name, span, columns })
+    }
+
+    pub(super) fn add_keywords(&mut self) -> Parsed<()> {
+        if self.is("DROP") || self.is("ALTER") {
+            return Err(self.invalid(
+                self.token().span,
+                "dropping or changing a column is not supported; only ADD COLUMN is",
+            ));
+        }
+        self.expect("ADD")?;
+        // `COLUMN` is an optional keyword, but also a valid column name.
+        if self.is("COLUMN") && self.is_name_after(1) && !ends_option(self) {
+            self.advance();
+        }
+        Ok(())
     }
 }
 

@@ -23,7 +23,7 @@ mod view;
 
 pub use error::ParseError;
 pub(crate) use error::line_and_column;
-pub use owned_table::with_microseconds;
+pub use owned_table::added_types;
 pub use primary::interval_unit;
 pub use script::{continuous_queries, find_word, split_statements, token_texts, without_nested_comments};
 pub use sql_type::{COMPOSED_TYPES, PLAIN_TYPES};

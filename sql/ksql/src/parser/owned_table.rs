@@ -4,9 +4,10 @@
 use std::sync::Arc;
 
 use tidemill_sql_core::formats::debezium::field_name;
-use tidemill_sql_core::schema::{ExactType, SqlType};
+use tidemill_sql_core::schema::{ExactType, ROW_KEY, SqlType};
 
-use super::cursor::{Parsed, Parser};
+use super::ParseError;
+use super::cursor::{Parsed, Parser, TypeLookup};
 use super::lexer::TokenKind;
 use crate::ast::{
     ColumnConstraint, ColumnDefinition, CreateSource, Expression, ExpressionKind, Span, TableRules,
@@ -16,9 +17,29 @@ use crate::ast::{
 const OTHER_CONSTRAINTS: [&str; 8] =
     ["UNIQUE", "CHECK", "REFERENCES", "FOREIGN", "EXCLUDE", "GENERATED", "COLLATE", "LIKE"];
 const SERIAL_TYPES: [&str; 3] = ["SERIAL", "BIGSERIAL", "SMALLSERIAL"];
+const TIME_TYPES: [(&str, SqlType); 3] = [
+    ("TIMESTAMP", SqlType::EXACT_TIMESTAMP),
+    ("TIMESTAMPTZ", SqlType::TIMESTAMPTZ),
+    ("TIME", SqlType::EXACT_TIME),
+];
+
+/// Parses an `ALTER TABLE .. ADD` again, for a table that SQL owns, and returns the types of its columns.
+///
+/// # Errors
+/// [`ParseError`] if such a table cannot have one of the columns.
+pub fn added_types(statement: &str, types: TypeLookup<'_>) -> Result<Vec<SqlType>, ParseError> {
+    let mut parser = Parser::new(statement, types);
+    parser.take_all(&["ALTER", "TABLE"]);
+    parser.source_name()?;
+    parser.list(|parser| {
+        parser.add_keywords()?;
+        parser.owned_column_name()?;
+        parser.owned_type()
+    })
+}
 
 /// Replaces the times in milliseconds, which ksqlDB has under the same names.
-pub fn with_microseconds(kind: SqlType) -> SqlType {
+fn with_microseconds(kind: SqlType) -> SqlType {
     match kind {
         SqlType::Time => SqlType::EXACT_TIME,
         SqlType::Timestamp => SqlType::EXACT_TIMESTAMP,
@@ -148,6 +169,10 @@ impl Parser<'_> {
                 rules.required.insert(Arc::clone(&name));
             } else if self.take("DEFAULT") {
                 rules.defaults.insert(Arc::clone(&name), self.default_text()?);
+            } else if self.is("KEY") {
+                let message =
+                    format!("Column `{name}` is a 'KEY' column: please use 'PRIMARY KEY' for tables.");
+                return Err(self.invalid(self.span_from(start), message));
             } else if !self.take("NULL") {
                 return Ok(ColumnDefinition { name, kind, constraint, span: self.span_from(start) });
             }
@@ -156,31 +181,50 @@ impl Parser<'_> {
 
     /// Postgres allows most of the words that ksqlDB reserves.
     fn owned_column_name(&mut self) -> Parsed<Arc<str>> {
-        if self.token().kind == TokenKind::Word {
-            Ok(self.advance().to_uppercase().into())
+        let span = self.token().span;
+        let name = if self.token().kind == TokenKind::Word {
+            self.advance().to_uppercase().into()
         } else {
-            self.name()
+            self.name()?
+        };
+        if *name == *ROW_KEY {
+            return Err(self
+                .invalid(span, "the name _row_id is reserved for the key of a table without a primary key"));
         }
+        Ok(name)
     }
 
     fn owned_type(&mut self) -> Parsed<SqlType> {
         if let Some(serial) = SERIAL_TYPES.into_iter().find(|word| self.is(word)) {
-            let message = format!("{serial} is not supported; supply the values, or omit the key");
+            let message =
+                format!("{serial} is not supported; use uuid DEFAULT gen_random_uuid(), or omit the key");
             return Err(self.invalid(self.token().span, message));
         }
-        if self.take("VARCHAR") {
-            let kind = SqlType::Exact(ExactType::Varchar(self.length()?));
-            return Ok(if self.take_all(&["[", "]"]) { SqlType::Array(Box::new(kind)) } else { kind });
+        let kind = if self.take("VARCHAR") {
+            SqlType::Exact(ExactType::Varchar(self.length()?))
+        } else if self.is_after(1, "(")
+            && let Some((_, kind)) = TIME_TYPES.into_iter().find(|(word, _)| self.take(word))
+        {
+            self.time_with_precision(kind)?
+        } else {
+            return self.column_type().map(with_microseconds);
+        };
+        Ok(if self.take_all(&["[", "]"]) { SqlType::Array(Box::new(kind)) } else { kind })
+    }
+
+    /// Parses what follows the name of a type in `TIMESTAMP(6) WITH TIME ZONE`.
+    fn time_with_precision(&mut self, kind: SqlType) -> Parsed<SqlType> {
+        let span = self.token().span;
+        self.expect("(")?;
+        if self.count("the precision")? != 6 {
+            return Err(
+                self.invalid(span, "a precision other than 6 is not supported; times have microseconds")
+            );
         }
-        let has_other_precision =
-            (self.is("TIMESTAMP") || self.is("TIME")) && self.is_after(1, "(") && !self.is_after(2, "6");
-        if has_other_precision {
-            return Err(self.invalid(
-                self.token().span,
-                "a precision other than 6 is not supported; times have microseconds",
-            ));
-        }
-        self.column_type().map(with_microseconds)
+        self.expect(")")?;
+        self.take_all(&["WITHOUT", "TIME", "ZONE"]);
+        let has_zone = kind == SqlType::EXACT_TIMESTAMP && self.take_all(&["WITH", "TIME", "ZONE"]);
+        Ok(if has_zone { SqlType::TIMESTAMPTZ } else { kind })
     }
 
     /// Delimits the expression of `DEFAULT`, which is standard SQL.
@@ -191,11 +235,17 @@ impl Parser<'_> {
             if self.token().kind == TokenKind::End {
                 return Err(self.unexpected(&["')'"]));
             }
+            if ["SELECT", "VALUES", "TABLE"].into_iter().any(|word| self.is(word)) {
+                return Err(self.invalid(self.token().span, "a subquery in DEFAULT is not supported"));
+            }
+            if depth == 0 && (self.is(")") || self.is("]")) {
+                return Err(self.unexpected(&["an expression"]));
+            }
             let token = self.advance();
             depth += i32::from(matches!(token, "(" | "[")) - i32::from(matches!(token, ")" | "]"));
             let mut ends =
                 [",", ")", "NOT", "NULL", "PRIMARY", "CONSTRAINT"].into_iter().chain(OTHER_CONSTRAINTS);
-            if depth <= 0 && ends.any(|word| self.is(word)) {
+            if depth == 0 && ends.any(|word| self.is(word)) {
                 return Ok(self.text[start..self.span_from(start).end].into());
             }
         }

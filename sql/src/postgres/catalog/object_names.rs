@@ -5,13 +5,26 @@ use tidemill_sql_core::value::Value;
 use tidemill_sql_ksql::parser::token_texts;
 
 use super::super::statement::name_of;
-use super::relations::{Relation, Schema};
+use super::relations::{Relation, Schema, hashed_oid};
 use super::snapshot::{ROLE_OID, SystemCatalog};
 
 /// The words that Postgres writes in quotes if they are names (appendix C of its manual).
 pub(super) const KEYWORDS: &str = include_str!("keywords.txt");
-/// The functions by which drivers recognize a kind of type.
-const FUNCTIONS: [(u32, &str); 4] = [(0, "-"), (750, "array_in"), (2_400, "array_recv"), (3_506, "enum_in")];
+/// The types whose functions have an underscore in their names, such as `date_recv`.
+const TYPES_WITH_UNDERSCORE: [&str; 12] = [
+    "array",
+    "enum",
+    "date",
+    "time",
+    "timestamp",
+    "timestamptz",
+    "interval",
+    "numeric",
+    "uuid",
+    "json",
+    "jsonb",
+    "record",
+];
 /// The result types by which clients recognize a kind of function.
 const PSEUDO_TYPES: [(u32, &str); 5] =
     [(2_275, "cstring"), (2_278, "void"), (2_279, "trigger"), (2_281, "internal"), (3_838, "event_trigger")];
@@ -25,6 +38,16 @@ pub(super) enum ObjectKind {
     Function,
     Schema,
     Role,
+}
+
+/// Returns the name of a type's function for `in`, `out`, `recv` or `send`. Drivers recognize a type by these names.
+pub(super) fn type_function(type_name: &str, purpose: &str) -> String {
+    format!("{type_name}{}{purpose}", if TYPES_WITH_UNDERSCORE.contains(&type_name) { "_" } else { "" })
+}
+
+fn type_functions() -> impl Iterator<Item = String> {
+    let names = BUILTIN_TYPES.iter().map(|kind| kind.name).chain(["array", "enum"]);
+    names.flat_map(|name| ["in", "out", "recv", "send"].map(|purpose| type_function(name, purpose)))
 }
 
 /// Returns a name as `quote_ident` does.
@@ -105,7 +128,7 @@ impl SystemCatalog {
                     .map(|relation| relation.oid)
             }
             ObjectKind::Type => type_named(written),
-            ObjectKind::Function => FUNCTIONS.iter().find(|(_, known)| known == name).map(|(oid, _)| *oid),
+            ObjectKind::Function => type_functions().any(|known| known == *name).then(|| hashed_oid(name)),
             ObjectKind::Schema => Schema::named(name).map(Schema::oid),
             ObjectKind::Role => (*name == self.login.user).then_some(ROLE_OID),
         }
@@ -132,9 +155,7 @@ impl SystemCatalog {
                     PSEUDO_TYPES.iter().find(|(known, _)| *known == oid).map(|(_, name)| (*name).to_owned());
                 type_oids::builtin_type(oid).map(|_| format_type(oid, None)).or(pseudo)
             }
-            ObjectKind::Function => {
-                FUNCTIONS.iter().find(|(known, _)| *known == oid).map(|(_, name)| (*name).to_owned())
-            }
+            ObjectKind::Function => type_functions().find(|name| hashed_oid(name) == oid),
             ObjectKind::Schema => {
                 Schema::ALL.iter().find(|schema| schema.oid() == oid).map(|schema| schema.name().to_owned())
             }

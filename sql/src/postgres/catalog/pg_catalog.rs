@@ -3,6 +3,7 @@
 use serde_json::{Value as Json, json};
 use tidemill_sql_core::exact::type_oids::{self, BUILTIN_TYPES, BuiltinType};
 
+use super::object_names::type_function;
 use super::relations::{Attribute, Relation, RelationKind, Schema, hashed_oid};
 use super::snapshot::{DATABASE_OID, ROLE_OID, SystemCatalog};
 
@@ -169,6 +170,8 @@ fn element_type(kind: &BuiltinType) -> Json {
         "oid": kind.oid, "typname": kind.name, "typnamespace": Schema::PgCatalog.oid(), "typowner": ROLE_OID,
         "typlen": kind.length, "typbyval": (1..=8).contains(&kind.length), "typtype": if kind.category == 'P' { "p" } else { "b" },
         "typcategory": kind.category, "typisdefined": true, "typdelim": ",", "typarray": kind.array_oid,
+        "typinput": type_function(kind.name, "in"), "typoutput": type_function(kind.name, "out"),
+        "typreceive": type_function(kind.name, "recv"), "typsend": type_function(kind.name, "send"),
         "typstorage": storage(kind.oid), "typtypmod": -1, "typcollation": collation(kind.oid),
     })
 }
@@ -177,7 +180,8 @@ fn array_type(element: &BuiltinType) -> Json {
     json!({
         "oid": element.array_oid, "typname": format!("_{}", element.name), "typnamespace": Schema::PgCatalog.oid(),
         "typowner": ROLE_OID, "typlen": -1, "typtype": "b", "typcategory": "A", "typisdefined": true, "typdelim": ",",
-        "typelem": element.oid, "typinput": "array_in", "typreceive": "array_recv", "typstorage": "x", "typtypmod": -1,
+        "typelem": element.oid, "typinput": "array_in", "typoutput": "array_out", "typreceive": "array_recv",
+        "typsend": "array_send", "typstorage": "x", "typtypmod": -1,
         "typcollation": collation(element.oid),
     })
 }

@@ -19,6 +19,7 @@ use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_standard::assigned;
 
 use super::TableChanges;
+use super::defaults::Defaults;
 use super::row_writer::{Destination, RowProblem, RowWriter, WriteError};
 use super::topic_writer::bulk_producer;
 use crate::server::request::{Request, RequestError};
@@ -63,7 +64,9 @@ impl TableChanges {
         if table.is_read_only || table.topic.key.window.is_some() {
             return Err(invalid(format!("cannot change \"{shown}\", which is read-only or has windows")));
         }
-        self.inserts.check_keys(&session, &table.topic.name).map_err(invalid)?;
+        if !table.is_owned() {
+            self.inserts.check_topic(&session, &table.topic.name).map_err(invalid)?;
+        }
         let declared = table.declared_columns();
         let mut columns: Vec<Column> = Vec::new();
         for name in names.iter().map(|name| field_name(name)) {
@@ -140,8 +143,8 @@ impl TableChanges {
             is_binary: options.format == CopyFormat::Binary,
             first_field: usize::from(rejected.is_some()),
         };
-        let defaults = self.default_row(&target.table, writer.columns(), request)?;
-        let mut row = defaults.clone();
+        let mut defaults = Defaults::new(self, &target.table, writer.columns(), request)?;
+        let mut row = Vec::new();
         let mut reader = RowReader::new(input, options.clone());
         let mut fields = Fields::default();
         let unreadable = |error: CopyError, line| match error {
@@ -151,8 +154,7 @@ impl TableChanges {
         let names: Vec<String> = target.columns.iter().map(|column| field_name(&column.name)).collect();
         reader.skip_header(&names).map_err(|error| unreadable(error, 1))?;
         while reader.read(&mut fields).map_err(|error| unreadable(error, reader.line()))? {
-            // A row without a generated key gets the next one.
-            row[0] = defaults[0].clone();
+            defaults.fill(&mut row)?;
             let problem = match parser.parse(&fields, &mut row).and_then(|()| writer.insert(&mut row)) {
                 Ok(()) => continue,
                 Err(WriteError::Row(problem)) => problem,

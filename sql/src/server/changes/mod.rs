@@ -2,15 +2,17 @@
 //! (docs/decisions/0037-tables-that-sql-owns.md).
 //!
 //! * `statements` runs the queries of a statement, and `imports` reads the rows of `COPY` and of `/load`.
-//! * `row_writer` applies defaults and constraints to a row, and encodes it.
+//! * `defaults` starts a new row. `row_writer` applies the constraints to a row, and encodes it.
 //! * `topic_writer` has the Kafka transactions of the tables that SQL owns, and `key_set` their primary keys.
 
+mod defaults;
 mod imports;
 mod key_set;
 mod row_writer;
 mod statements;
 mod topic_writer;
 
+pub(crate) use defaults::Defaults;
 pub(crate) use imports::Import;
 pub(crate) use statements::TableChanges;
 pub(super) use topic_writer::TopicWriters;

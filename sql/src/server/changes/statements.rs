@@ -6,21 +6,25 @@ use std::sync::Arc;
 use tidemill_access::{Operation, Resource};
 use tidemill_sql_core::formats::debezium::field_name;
 use tidemill_sql_core::schema::Column;
-use tidemill_sql_core::value::{Row, Value, memory_bytes, nulls};
+use tidemill_sql_core::value::{Row, Value, memory_bytes};
 use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::catalog::{Catalog, Source};
 use tidemill_sql_ksql::parser::token_texts;
 use tidemill_sql_standard::{
     AssignedColumn, ChangeKind, Conflict, DataChange, Description, EXCLUDED_ROWS, RETURNED_ROWS,
-    StandardQuery, assigned, default_values,
+    StandardQuery, assigned,
 };
 
+use super::defaults::Defaults;
 use super::row_writer::{Destination, RowWriter};
 use super::topic_writer::TopicWriters;
 use crate::server::request::{Request, RequestError};
 use crate::server::statements::inserts::Inserts;
 use crate::server::transient::batch::BatchQueries;
 use crate::server::transient::scope::MemoryTable;
+
+/// The verb and the table of a statement are within this many first bytes.
+const MAX_HEAD_BYTES: usize = 64 << 10;
 
 pub(crate) struct TableChanges {
     pub(crate) batch: Arc<BatchQueries>,
@@ -93,15 +97,25 @@ fn memory_table(table: &Source, columns: &[Column], rows: &[Row]) -> MemoryTable
 impl TableChanges {
     /// Returns whether a statement is for this component. ksqlDB's `INSERT` writes the streams and the other tables.
     pub(crate) fn is_change(text: &str, catalog: &Catalog) -> bool {
-        let tokens = token_texts(text.get(..text.floor_char_boundary(4_096)).unwrap_or_default());
+        let first = token_texts(text.get(..text.floor_char_boundary(MAX_HEAD_BYTES)).unwrap_or_default())
+            .first()
+            .map(|(_, word)| *word);
+        ["UPDATE", "DELETE", "TRUNCATE"]
+            .iter()
+            .any(|verb| first.is_some_and(|first| first.eq_ignore_ascii_case(verb)))
+            || Self::insert_target(text, catalog).is_some_and(|table| table.is_some_and(Source::is_owned))
+    }
+
+    /// Returns `None` for another statement than `INSERT`, and `Some(None)` if its target does not exist.
+    pub(crate) fn insert_target<'a>(text: &str, catalog: &'a Catalog) -> Option<Option<&'a Source>> {
+        let tokens = token_texts(text.get(..text.floor_char_boundary(MAX_HEAD_BYTES)).unwrap_or_default());
         let word = |position: usize| tokens.get(position).map_or("", |(_, token)| token);
-        if !word(0).eq_ignore_ascii_case("INSERT") {
-            return ["UPDATE", "DELETE", "TRUNCATE"].iter().any(|verb| word(0).eq_ignore_ascii_case(verb));
-        }
         let name = word([2, 4, 6].into_iter().find(|position| word(position + 1) != ".").unwrap_or(2));
         let unquoted = name.trim_matches(['"', '`']);
-        let spellings = [unquoted.to_owned(), unquoted.to_uppercase()];
-        spellings.iter().find_map(|name| catalog.source(name)).is_some_and(|table| table.is_owned())
+        let as_written = catalog.source(unquoted).filter(|_| unquoted != name);
+        word(0)
+            .eq_ignore_ascii_case("INSERT")
+            .then(|| as_written.or(catalog.source(&unquoted.to_uppercase())).map(|table| &**table))
     }
 
     /// Parses the statement of a request.
@@ -151,8 +165,8 @@ impl TableChanges {
         }
         if !table.is_owned() {
             return Err(invalid(format!(
-                "changing the rows of \"{}\" is not supported, because SQL does not own its topic; only a table that was \
-                 created without WITH has UPDATE, DELETE and TRUNCATE",
+                "changing the rows of \"{}\" is not supported, because SQL does not own its topic; UPDATE, DELETE and TRUNCATE need \
+                 a table from CREATE TABLE name (columns) without WITH, or from tidemill load --key",
                 field_name(&table.name)
             )));
         }
@@ -170,23 +184,6 @@ impl TableChanges {
             let verb = execution.run()?;
             execution.outcome(verb)
         })
-    }
-
-    /// Returns a row that has the defaults of the columns.
-    pub(crate) fn default_row(
-        &self,
-        table: &Source,
-        columns: &[Column],
-        request: &Request,
-    ) -> Result<Vec<Value>, RequestError> {
-        let mut row: Vec<Value> = nulls(columns.len());
-        let settings = self.batch.commands.session(request).query_settings_for_postgres();
-        if let Some(query) = default_values(table, settings).map_err(invalid)? {
-            let targets = query.bindings.assigned.clone();
-            self.batch
-                .for_each_row(query, request, &mut |values| assign(&mut row, columns, &targets, &values))?;
-        }
-        Ok(row)
     }
 }
 
@@ -222,7 +219,7 @@ impl Execution<'_> {
     fn insert(&mut self, has_column_list: bool, conflict: &Conflict) -> Result<(), RequestError> {
         let Self { changes, change, request, .. } = *self;
         let targets = &change.rows.bindings.assigned;
-        let defaults = changes.default_row(&change.table, self.writer.columns(), request)?;
+        let mut defaults = Defaults::new(changes, &change.table, self.writer.columns(), request)?;
         let mut excluded = Vec::new();
         let mut excluded_keys = HashSet::new();
         changes.batch.for_each_row(change.rows.clone(), request, &mut |values| {
@@ -232,7 +229,8 @@ impl Execution<'_> {
             if values.len() < targets.len() && has_column_list {
                 return Err(invalid("INSERT has more target columns than expressions"));
             }
-            let mut row = defaults.clone();
+            let mut row = Vec::new();
+            defaults.fill(&mut row)?;
             assign(&mut row, self.writer.columns(), targets, &values)?;
             match conflict {
                 Conflict::Fail => self.writer.insert(&mut row)?,

@@ -20,6 +20,7 @@ use tidemill_sql_standard::BatchEngine;
 use tokio::time::Instant;
 
 use super::key_set::KeySet;
+use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::request::{Request, RequestError};
 
@@ -39,6 +40,7 @@ type WriterSlot = Arc<Mutex<Option<TopicWriter>>>;
 
 pub(crate) struct TopicWriters {
     context: Arc<ServerContext>,
+    commands: Arc<CommandRunner>,
     engine: Arc<BatchEngine>,
     /// By topic.
     slots: Mutex<HashMap<Arc<str>, WriterSlot>>,
@@ -66,8 +68,12 @@ pub(super) fn bulk_producer(context: &ServerContext) -> Result<ProducerConfig, R
 }
 
 impl TopicWriters {
-    pub(crate) fn new(context: Arc<ServerContext>, engine: Arc<BatchEngine>) -> Self {
-        Self { context, engine, slots: Mutex::default() }
+    pub(crate) fn new(
+        context: Arc<ServerContext>,
+        commands: Arc<CommandRunner>,
+        engine: Arc<BatchEngine>,
+    ) -> Self {
+        Self { context, commands, engine, slots: Mutex::default() }
     }
 
     /// Closes the writers that have not been used for long, and all idle ones if there are many.
@@ -157,9 +163,8 @@ impl TopicWriters {
     ) -> Result<T, RequestError> {
         let mut writer = slot.take().map_or_else(|| self.open(table), Ok)?;
         writer.producer.begin_transaction().map_err(transaction_error)?;
-        let written = write(&mut writer);
-        let written = written
-            .and_then(|result| if request.is_abandoned() { Err(RequestError::Canceled) } else { Ok(result) });
+        let written =
+            write(&mut writer).and_then(|result| self.check_before_commit(table, request).map(|()| result));
         let result = match written {
             Ok(result) => writer.commit().map(|()| result)?,
             Err(error) => {
@@ -171,6 +176,19 @@ impl TopicWriters {
         };
         *slot = Some(writer.into_idle());
         Ok(result)
+    }
+
+    /// A statement that was planned before `ALTER TABLE` would write its rows without the new column.
+    fn check_before_commit(&self, table: &Source, request: &Request) -> Result<(), RequestError> {
+        let session = self.commands.latest()?;
+        let is_same = |latest: &Source| {
+            latest.schema == table.schema
+                && latest.rules.as_ref().map(Arc::as_ptr) == table.rules.as_ref().map(Arc::as_ptr)
+        };
+        if !session.catalog().source(&table.name).is_some_and(|latest| is_same(latest)) {
+            return Err(RequestError::Redefined);
+        }
+        if request.is_abandoned() { Err(RequestError::Canceled) } else { Ok(()) }
     }
 
     fn fencing_producer(&self, table: &Source) -> Result<BlockingProducer, RequestError> {

@@ -19,8 +19,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tidemill_client::retention::{TableCleanup, TopicLog};
 use tidemill_client::{
-    Admin, BlockingAdmin, BlockingConsumer, BlockingProducer, Consumer, IsolationLevel, NewTopic, PollError,
-    Producer, ProducerConfig, ProducerRecord, Properties, TopicPartition,
+    Admin, BlockingAdmin, BlockingConsumer, BlockingProducer, Consumer, IsolationLevel, NewTopic, OffsetSpec,
+    PollError, Producer, ProducerConfig, ProducerRecord, Properties, TopicPartition,
 };
 use tidemill_environment::{Clock, SystemClock};
 use tidemill_sql_views::plan::ViewPlan;
@@ -226,6 +226,22 @@ fn create(
 }
 
 impl CommandWriter {
+    /// Returns the offset after the last acknowledged command of any server.
+    pub(crate) fn end(&self, admin: &BlockingAdmin) -> Result<i64, CommandLogError> {
+        let topic = match self {
+            Self::Topic(writer) => &writer.topic,
+            Self::InMemory(next, _) => return Ok(next.load(Ordering::Relaxed)),
+        };
+        let failed = |error: &dyn std::fmt::Display| {
+            CommandLogError::client(&format!("cannot find the end of {topic}: {error}"))
+        };
+        let ends = admin
+            .list_offsets(&[(TopicPartition::new(&**topic, 0), OffsetSpec::Latest)].into())
+            .map_err(|error| failed(&error))?;
+        let end = ends.into_iter().next().map(|(_, end)| end).transpose().map_err(|error| failed(&error))?;
+        Ok(end.flatten().map_or(0, |end| end.offset))
+    }
+
     /// Writes a command, and returns its offset once it is acknowledged.
     pub(crate) fn write(&self, id: &str, command: &Command) -> Result<i64, CommandLogError> {
         match self {

@@ -234,6 +234,11 @@ impl CommandRunner {
         })
     }
 
+    /// Returns the session after all commands that any server has written so far.
+    pub(crate) fn latest(&self) -> Result<Arc<Session>, RequestError> {
+        self.wait_for(self.log.end(&self.context.admin)? - 1).map(|()| self.current())
+    }
+
     /// Returns the session for a request. Requests without properties or variables share one session.
     pub(crate) fn session(&self, request: &Request) -> Arc<Session> {
         let session = Arc::clone(&self.progress.lock().session);

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tidemill_access::AclOperation;
 use tidemill_sql_ksql::analyzer::{admit_sources, admit_statement};
@@ -26,7 +27,7 @@ use super::table_logs::QueryLogs;
 use super::topics::{NeededTopic, find, needed_topic, partition_counts, partitions};
 use crate::responses::{CurrentStatus, Entity, StatementResponse};
 use crate::server::access::Caller;
-use crate::server::changes::TableChanges;
+use crate::server::changes::{Defaults, TableChanges};
 use crate::server::commands::runner::CommandRunner;
 use crate::server::commands::status::status_of;
 use crate::server::context::ServerContext;
@@ -122,7 +123,9 @@ impl StatementExecutor {
         }
         let mut answers = Vec::new();
         for (parsed, step) in steps {
+            let writes = matches!(step, StatementStep::Insert(_) | StatementStep::Log(_));
             answers.extend(self.execute_step(&request.caller, &parsed, step, &text)?);
+            request.has_written.fetch_or(writes, Ordering::Relaxed);
         }
         Ok(ExecutedRequest { responses: answers, warnings })
     }
@@ -169,7 +172,10 @@ impl StatementExecutor {
         if let Statement::CreateSource(create) = statement
             && let Some(table) = session.catalog().source(&create.name)
         {
-            self.changes.default_row(table, &table.schema.columns, &Request::default()).map_err(placed)?;
+            // A default has no subquery, so it needs no permissions.
+            let request = Request::default();
+            let defaults = Defaults::new(&self.changes, table, &table.schema.columns, &request);
+            defaults.and_then(|mut defaults| defaults.fill(&mut Vec::new())).map_err(placed)?;
         }
         // A headless server executes its file at every start, and a file of an earlier release must still run.
         if let Some(query) = statement.persistent_query().filter(|_| !self.context.is_headless()) {
@@ -231,7 +237,10 @@ impl StatementExecutor {
                 && changed.insert(topic.name())
             {
                 let span = topic.span().unwrap_or(parsed.subject);
-                if matches!(&parsed.statement, Statement::CreateSource(create) if create.rules.is_some()) {
+                // A headless server has created the topic at an earlier start.
+                let owns_topic =
+                    matches!(&parsed.statement, Statement::CreateSource(create) if create.rules.is_some());
+                if owns_topic && !self.context.is_headless() {
                     topic.check_absent(&self.context.admin, &parsed.text)?;
                 }
                 let checked = topic.check_exists(&self.context.admin, caller, &parsed.text);

@@ -37,12 +37,21 @@ impl Inserts {
 
     /// Writes a record, and returns once it is acknowledged.
     pub(crate) fn insert(&self, record: InsertedRecord) -> Result<(), RequestError> {
-        self.check_keys(&self.commands.session(&Request::default()), &record.topic)
+        self.check_topic(&self.commands.session(&Request::default()), &record.topic)
             .map_err(RequestError::BadRequest)?;
         acknowledged(&self.send(record)?)
     }
 
-    pub(crate) fn check_keys(&self, session: &Session, topic: &str) -> Result<(), String> {
+    /// Fails if a record outside a transaction would harm a table that reads the topic.
+    pub(crate) fn check_topic(&self, session: &Session, topic: &str) -> Result<(), String> {
+        if let Some(owner) =
+            session.catalog().sources().find(|source| source.is_owned() && *source.topic.name == *topic)
+        {
+            return Err(format!(
+                "Cannot insert into topic {topic}, which table {} owns. Insert into that table.",
+                owner.name
+            ));
+        }
         let is_affected = |source: &Arc<Source>| {
             source.kind == SourceKind::Table
                 && *source.topic.name == *topic
@@ -90,7 +99,7 @@ impl Inserts {
     ) -> Vec<Result<Option<String>, RequestError>> {
         let session = self.commands.session(&Request::default());
         let topic = session.catalog().source(target).map(|source| &*source.topic.name);
-        let checked = topic.map_or(Ok(()), |topic| self.check_keys(&session, topic));
+        let checked = topic.map_or(Ok(()), |topic| self.check_topic(&session, topic));
         let send = |object: &String| {
             let Insertion { record, warning } = insert_object(session.catalog(), target, object)
                 .map_err(|error| RequestError::BadRequest(error.message))?;

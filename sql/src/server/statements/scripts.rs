@@ -20,10 +20,11 @@ fn creates_owned_table(statement: &str) -> bool {
     let has = |position: usize, word: &str| {
         tokens.get(position).is_some_and(|(_, token)| token.eq_ignore_ascii_case(word))
     };
+    let starts_list = [3, 6].into_iter().any(|position| has(position, "("));
     has(0, "CREATE")
         && has(1, "TABLE")
-        && !(0..tokens.len())
-            .any(|position| has(position, "AS") || has(position, "WITH") && has(position + 1, "("))
+        && starts_list
+        && !(0..tokens.len()).any(|position| has(position, "WITH") && has(position + 1, "("))
 }
 
 impl StatementExecutor {
@@ -40,25 +41,42 @@ impl StatementExecutor {
             return self.execute(request);
         }
         let mut request = request.clone();
-        let mut all =
-            ExecutedRequest { responses: Vec::new(), warnings: std::mem::take(&mut request.warnings) };
-        for statement in statements {
-            request.text = statement.to_owned();
-            if is_change(statement) {
-                all.responses.push(self.change(&request)?);
-                continue;
-            }
-            let executed = self.execute(&request)?;
-            all.responses.extend(executed.responses);
-            all.warnings.extend(executed.warnings);
-            let current = self.commands.current();
-            for parsed in current.parsed(statement).map(|(_, statements)| statements).unwrap_or_default() {
-                if matches!(parsed.statement, Statement::SetProperty { .. } | Statement::UnsetProperty(_)) {
-                    settings::apply(&mut request.properties, &parsed.statement, current.properties())?;
-                }
+        for statement in &statements {
+            request.text = (*statement).to_owned();
+            if let Some(message) =
+                self.syntax_error(&request).filter(|message| message.contains("Syntax Error"))
+            {
+                return Err(RequestError::Statement { message, text: request.text });
             }
         }
+        let mut all =
+            ExecutedRequest { responses: Vec::new(), warnings: std::mem::take(&mut request.warnings) };
+        for (position, statement) in statements.into_iter().enumerate() {
+            request.text = statement.to_owned();
+            let executed = if is_change(statement) {
+                self.change(&request)
+            } else {
+                self.execute_and_apply_settings(&mut request)
+            };
+            let executed = executed.map_err(|cause| match position {
+                0 => cause,
+                _ => RequestError::WithinScript { number: position + 1, cause: Box::new(cause) },
+            })?;
+            all.responses.extend(executed.responses);
+            all.warnings.extend(executed.warnings);
+        }
         Ok(all)
+    }
+
+    fn execute_and_apply_settings(&self, request: &mut Request) -> Result<ExecutedRequest, RequestError> {
+        let executed = self.execute(request)?;
+        let current = self.commands.current();
+        for parsed in current.parsed(&request.text).map(|(_, statements)| statements).unwrap_or_default() {
+            if matches!(parsed.statement, Statement::SetProperty { .. } | Statement::UnsetProperty(_)) {
+                settings::apply(&mut request.properties, &parsed.statement, current.properties())?;
+            }
+        }
+        Ok(executed)
     }
 
     /// Returns why a statement cannot be parsed.
@@ -75,7 +93,7 @@ impl StatementExecutor {
         }
     }
 
-    fn change(&self, request: &Request) -> Result<StatementResponse, RequestError> {
+    fn change(&self, request: &Request) -> Result<ExecutedRequest, RequestError> {
         if let Some(after) = request.after {
             self.commands.wait_for(after)?;
         }
@@ -92,7 +110,10 @@ impl StatementExecutor {
             command_status: CommandStatus::done(outcome.tag, None),
             command_sequence_number: None,
         };
-        Ok(StatementResponse::new(&request.text, Entity::CurrentStatus(status))
-            .with_warnings(request.tally.warnings()))
+        let response = StatementResponse::new(&request.text, Entity::CurrentStatus(status));
+        Ok(ExecutedRequest {
+            responses: vec![response.with_warnings(request.tally.warnings())],
+            warnings: Vec::new(),
+        })
     }
 }

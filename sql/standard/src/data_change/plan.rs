@@ -218,7 +218,16 @@ impl Planner<'_> {
     }
 
     fn conflict(&self, clause: Option<ConflictClause<'_>>) -> Result<Conflict, ParseError> {
-        let Some(ConflictClause { columns: names, update }) = clause else { return Ok(Conflict::Fail) };
+        let Some(ConflictClause { columns: names, constraint, update }) = clause else {
+            return Ok(Conflict::Fail);
+        };
+        let own_constraint = format!("{}_pkey", field_name(&self.table.name));
+        if let Some(other) = constraint.filter(|name| field_name(&name_of(name)) != own_constraint) {
+            return invalid(
+                other,
+                &format!("there is no unique constraint of this name; the primary key is {own_constraint}"),
+            );
+        }
         let columns = self.columns(&names)?;
         let keys: Vec<&Column> = self.table.schema.key().collect();
         let is_key = columns.len() == keys.len()
@@ -261,19 +270,20 @@ fn postgres_settings(settings: QuerySettings) -> QuerySettings {
     QuerySettings { dialect: Dialect::Postgres, ..settings }
 }
 
-/// Returns the query that computes the defaults of a table's columns, if any has one.
-pub fn default_values(table: &Source, settings: QuerySettings) -> Result<Option<StandardQuery>, ParseError> {
-    let columns =
-        table.declared_columns().into_iter().filter(|column| table.default_of(&column.name).is_some());
-    let columns: Vec<AssignedColumn> = columns.map(assigned).collect();
-    if columns.is_empty() {
-        return Ok(None);
-    }
-    let values: Vec<&str> = columns.iter().filter_map(|column| table.default_of(&column.name)).collect();
-    let mut query =
-        StandardQuery::read(&format!("SELECT ({});", values.join("), (")), postgres_settings(settings))?;
+/// Returns the query that computes the defaults of some columns, `row_count` times.
+pub fn default_values(
+    table: &Source,
+    columns: &[&Column],
+    row_count: usize,
+    settings: QuerySettings,
+) -> Result<StandardQuery, ParseError> {
+    let columns: Vec<AssignedColumn> = columns.iter().copied().map(assigned).collect();
+    let values: Vec<&str> =
+        columns.iter().map(|column| table.default_of(&column.name).unwrap_or("NULL")).collect();
+    let text = format!("SELECT ({}) FROM generate_series(1, {row_count}) AS `$rows`;", values.join("), ("));
+    let mut query = StandardQuery::read(&text, postgres_settings(settings))?;
     query.bindings.assigned = columns;
-    Ok(Some(query))
+    Ok(query)
 }
 
 impl DataChange {
@@ -287,7 +297,10 @@ impl DataChange {
         let ChangeSyntax { table: name, alias, action, returning } = syntax::parse(&tokens)?;
         let values_length = if let Action::Insert { source, .. } = &action { source.len() } else { 0 };
         check_length(&tokens[values_length..], MAX_TOKENS)?;
-        let Some(table) = catalog.source(&name_of(name)) else {
+        // Over REST, `CREATE TABLE "name"` keeps the lower case.
+        let Some(table) =
+            catalog.source(&name_of(name)).or_else(|| catalog.source(&field_name(&name_of(name))))
+        else {
             let shown = field_name(&name_of(name));
             return match catalog.plain_view(&name_of(name)) {
                 Some(_) => invalid(name, &format!("cannot change view \"{shown}\"")),

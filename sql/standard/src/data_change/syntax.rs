@@ -43,6 +43,7 @@ pub(super) struct Assignment<'a> {
 
 pub(super) struct ConflictClause<'a> {
     pub(super) columns: Vec<&'a TokenWithSpan>,
+    pub(super) constraint: Option<&'a TokenWithSpan>,
     /// Absent for `DO NOTHING`.
     pub(super) update: Option<Selection<'a>>,
 }
@@ -79,6 +80,27 @@ impl<'a> Cursor<'a> {
             found.span,
             &format!("Syntax Error\nExpected: {expected}, found: {found}"),
         )))
+    }
+
+    /// The clauses become parts of other queries, so none may close a bracket of those, or end them.
+    fn check_brackets(&self) -> Result<(), ParseError> {
+        let mut closers = Vec::new();
+        for (position, token) in self.rest.iter().enumerate() {
+            match &token.token {
+                Token::LParen => closers.push(Token::RParen),
+                Token::LBracket => closers.push(Token::RBracket),
+                found @ (Token::RParen | Token::RBracket | Token::SemiColon)
+                    if closers.last() != Some(found) =>
+                {
+                    let expected =
+                        closers.last().map_or("the end of the statement".to_owned(), ToString::to_string);
+                    return self.within(&self.rest[position..]).expected(&expected);
+                }
+                Token::RParen | Token::RBracket => drop(closers.pop()),
+                _ => {}
+            }
+        }
+        closers.last().map_or(Ok(()), |closer| self.within(&[]).expected(&closer.to_string()))
     }
 
     fn take(&mut self, words: &str) -> bool {
@@ -150,18 +172,31 @@ impl<'a> Cursor<'a> {
 
     fn conflict_clause(mut self) -> Result<ConflictClause<'a>, ParseError> {
         let columns = if self.take("(") { self.names()? } else { Vec::new() };
-        if self.take("ON CONSTRAINT") {
-            self.name()?;
-        }
+        let constraint = self.take("ON CONSTRAINT").then(|| self.name()).transpose()?;
         if self.take("DO NOTHING") {
-            return self.end().map(|()| ConflictClause { columns, update: None });
+            return self.end().map(|()| ConflictClause { columns, constraint, update: None });
         }
         self.expect("DO UPDATE")?;
         let condition = self.take_last("WHERE");
         Ok(ConflictClause {
             columns,
+            constraint,
             update: Some(Selection { assignments: self.assignments()?, others: None, condition }),
         })
+    }
+
+    /// No table has a sequence or a foreign key, so the options make no difference.
+    fn truncate(&mut self) -> Result<Action<'a>, ParseError> {
+        if let Some(comma) = self.rest.first().filter(|token| token.token == Token::Comma) {
+            return Err(ParseError::Invalid(at(
+                comma.span,
+                "TRUNCATE of several tables is not supported; write a statement for each",
+            )));
+        }
+        for words in ["RESTART IDENTITY", "CONTINUE IDENTITY", "CASCADE", "RESTRICT"] {
+            self.take(words);
+        }
+        self.end().map(|()| Action::Truncate)
     }
 
     fn insert(&mut self) -> Result<Action<'a>, ParseError> {
@@ -185,6 +220,7 @@ pub(super) fn parse(tokens: Tokens<'_>) -> Result<ChangeSyntax<'_>, ParseError> 
         return Err(ParseError::Syntax("Syntax Error\nExpected: ;".to_owned()));
     };
     let mut cursor = Cursor { rest, end };
+    cursor.check_brackets()?;
     let returning = cursor.take_last("RETURNING");
     let verbs = ["INSERT INTO", "UPDATE", "DELETE FROM", "TRUNCATE TABLE", "TRUNCATE"];
     let Some(verb) = verbs.into_iter().find(|verb| cursor.take(verb)) else {
@@ -220,7 +256,7 @@ pub(super) fn parse(tokens: Tokens<'_>) -> Result<ChangeSyntax<'_>, ParseError> 
             cursor.end()?;
             Action::Delete(Selection { assignments: Vec::new(), others, condition })
         }
-        _ => cursor.end().map(|()| Action::Truncate)?,
+        _ => cursor.truncate()?,
     };
     Ok(ChangeSyntax { table, alias, action, returning })
 }

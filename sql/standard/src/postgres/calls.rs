@@ -173,6 +173,12 @@ impl<'a> Binder<'a> {
             "uuid" if matches!(arguments[..], [Typed { kind: Some(SqlType::Bytes), .. }]) => {
                 return self.foreign_call(name, arguments);
             }
+            "gen_random_uuid" if arguments.is_empty() => {
+                let CallResult::Value(text) = self.foreign_call("uuid", arguments)? else {
+                    return error("UUID returns no set");
+                };
+                return self.cast(text, &"UUID").map(CallResult::Value);
+            }
             _ if CAST_NAMES.contains(&name) && arguments.len() == 1 => {
                 return self.cast(arguments.remove(0), &name.to_uppercase()).map(CallResult::Value);
             }

@@ -219,7 +219,7 @@ impl Binder<'_> {
     /// Returns an expression whose stored values are ordered as Postgres orders `typed`. With [`KeyNeed::OrderAndEquality`],
     /// they only need to be equal where those are.
     pub(super) fn key(&self, typed: Typed, threshold: KeyNeed) -> Bound<Expr> {
-        let typed = self.as_oid(typed)?;
+        let typed = self.as_array(self.as_oid(typed)?)?;
         match key_need(&typed.settled_kind()) {
             KeyNeed::NoKey => error(format!(
                 "values of type {} cannot be compared, grouped or sorted; cast them to text",

@@ -14,7 +14,7 @@ const SHARED: [&str; 6] = [
     "tidemill-text",
 ];
 /// All other permitted dependencies.
-const ALLOWED: [(&str, &[&str]); 40] = [
+const ALLOWED: [(&str, &[&str]); 41] = [
     ("tidemill-access", &[]),
     ("tidemill-recovery", &[]),
     ("tidemill-text", &[]),
@@ -111,6 +111,7 @@ const ALLOWED: [(&str, &[&str]); 40] = [
             "tidemill-client",
             "tidemill-connect-api",
             "tidemill-converters",
+            "tidemill-credentials",
             "tidemill-date-format",
             "tidemill-http",
             "tidemill-http-server",
@@ -165,11 +166,13 @@ const ALLOWED: [(&str, &[&str]); 40] = [
             "tidemill-converters",
             "tidemill-schemas",
             "tidemill-sql",
+            "tidemill-sql-files",
         ],
     ),
     ("tidemill-history", &[]),
     ("tidemill-testkit", &["tidemill-broker", "tidemill-client", "tidemill-protocol"]),
     ("tidemill-tidy", &[]),
+    ("with-sqlx", &[]),
     ("cdc-enrichment", &["tidemill-streams", "tidemill-registry-client"]),
     ("order-service", &["tidemill-streams", "tidemill-client"]),
 ];
