@@ -48,7 +48,7 @@ class Protocol(unittest.TestCase):
         cls.sql.execute("CREATE TABLE items (id INT PRIMARY KEY, price DECIMAL(8, 2)) WITH (KAFKA_TOPIC='items', FORMAT='JSON', PARTITIONS=2)")
 
     def psql(self, *commands):
-        return output_of(psql(), "-XAt", "-vON_ERROR_STOP=1", "-h127.0.0.1", f"-p{self.sql.port}", *(f"-c{command}" for command in commands))
+        return output_of(psql(), "-XAt", "-vON_ERROR_STOP=1", "-Utest", "-h127.0.0.1", f"-p{self.sql.port}", *(f"-c{command}" for command in commands))
 
     def check_round_trips(self, table, values):
         columns = ", ".join(f"c{number} {kind}" for number, kind in enumerate(values))
@@ -92,6 +92,7 @@ class Protocol(unittest.TestCase):
             self.assertEqual(next(changes), ({"ID": 1}, None, None, True))
             threading.Timer(1, connection.cancel).start()
             self.assertRaises(psycopg.errors.QueryCanceled, next, changes)
+            connection.rollback()
             self.assertEqual(connection.execute("SELECT 1").fetchall(), [(1,)])
         copied = self.psql("SET 'auto.offset.reset' = 'earliest'", "COPY (SELECT id, price FROM cheap EMIT CHANGES LIMIT 2) TO STDOUT")
         self.assertEqual(copied, "SET\n1\t2.50\tf\n\\N\t\\N\tt\n")
@@ -106,18 +107,19 @@ class Protocol(unittest.TestCase):
 
     def test_psql_creates_and_describes_a_view(self):
         self.assertEqual(self.psql("CREATE MATERIALIZED VIEW total AS SELECT COUNT(*) AS n FROM items"), "CREATE MATERIALIZED VIEW\n")
-        self.assertIn("public|total|materialized view|\n", self.psql(r"\d"))
-        self.assertEqual(self.psql(r"\dt it*"), "public|items|table|\n")
-        self.assertEqual(self.psql(r"\d items"), "id|integer|||\nprice|numeric(8,2)|||\n")
+        self.assertIn("public|total|materialized view|test\n", self.psql(r"\d"))
+        self.assertEqual(self.psql(r"\dt it*"), "public|items|table|test\n")
+        self.assertEqual(self.psql(r"\d items"), "id|integer||not null|\nprice|numeric(8,2)|||\n")
         self.assertEqual(self.psql(r"\d total"), "n|bigint|||\n")
 
     def test_unsupported_requests_are_errors(self):
         with self.sql.connect() as connection:
             connection.execute("INSERT INTO items VALUES (9, 9)")
             self.assertRaisesRegex(psycopg.NotSupportedError, "already taken effect", connection.rollback)
-            for statement in ["SET statement_timeout = 5", "SELECT relname FROM pg_catalog.pg_class", "DEFINE a = 'b'", "SELECT $1"]:
+            for statement in ["SET lock_timeout = 5", "SELECT * FROM pg_catalog.pg_locks", "DEFINE a = 'b'", "SELECT $1"]:
                 with self.subTest(statement):
                     self.assertRaises(psycopg.Error, connection.execute, statement)
+                    connection.rollback()
             self.assertEqual(connection.execute("SELECT %s", ["a"]).fetchall(), [("a",)])
 
     def test_a_malformed_message_ends_only_its_connection(self):
@@ -144,7 +146,9 @@ class Secured(unittest.TestCase):
 
         self.assertRaisesRegex(psycopg.OperationalError, "requires TLS", connect, sslmode="disable")
         self.assertRaisesRegex(psycopg.OperationalError, "authentication failed", connect, password="wrong")
-        with connect() as connection:
+        with connect(require_auth="scram-sha-256") as connection:
+            connection.execute("CREATE TABLE owned (v int); INSERT INTO owned VALUES (1)")
+            self.assertNotIn(password, str(connection.execute("SHOW PROPERTIES").fetchall()))
             connection.execute("CREATE STREAM secrets (v INT) WITH (KAFKA_TOPIC='secrets', FORMAT='JSON', PARTITIONS=1)")
             connection.execute("CREATE VIEW shown AS SELECT * FROM secrets")
             self.assertEqual(connection.execute("SELECT * FROM shown").fetchall(), [])
@@ -161,4 +165,16 @@ class Secured(unittest.TestCase):
 
         with eventually(log_in) as connection:
             for statement in ["SELECT * FROM secrets", "SELECT * FROM shown", *(f"CREATE {kind} leak AS SELECT * FROM shown" for kind in ["VIEW", "MATERIALIZED VIEW"])]:
+                self.assertRaises(psycopg.errors.InsufficientPrivilege, connection.execute, statement)
+            writes = ["INSERT INTO owned VALUES (2)", "COPY owned FROM STDIN", "CREATE TABLE mine (v int)", "DROP TABLE owned"]
+            reads = ["DELETE FROM owned", "UPDATE owned SET v = 2", "INSERT INTO owned SELECT v FROM secrets", "COPY owned TO STDOUT"]
+            for statement in writes + reads:
+                self.assertRaises(psycopg.errors.InsufficientPrivilege, connection.execute, statement)
+            listing = "SELECT table_name FROM information_schema.tables WHERE table_schema = 'public'"
+            self.assertEqual(connection.execute(listing).fetchall(), [])
+            self.assertRaises(psycopg.errors.UndefinedTable, connection.execute, "SELECT pg_get_viewdef('shown'::regclass)")
+            admin("acl", "add", "--allow-principal", "User:guest", "--topic", "owned", "--operation", "Write")
+            eventually(lambda: require(connection.execute(listing).fetchall() == [("owned",)], "the table is not listed"))
+            connection.execute("INSERT INTO owned VALUES (2)")
+            for statement in reads:
                 self.assertRaises(psycopg.errors.InsufficientPrivilege, connection.execute, statement)

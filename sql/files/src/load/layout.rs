@@ -221,7 +221,10 @@ impl Layout {
         let starts_with = |symbols: &[u8], text: &[u8]| {
             text.trim_ascii_start().first().is_some_and(|first| symbols.contains(first))
         };
-        let is_json = match text.trim_ascii_start() {
+        let is_comment = |line: &&[u8]| line.starts_with(b"#") || line.starts_with(b"//");
+        let comment_bytes: usize =
+            text.split_inclusive(|byte| *byte == b'\n').take_while(is_comment).map(<[u8]>::len).sum();
+        let is_json = match text[comment_bytes..].trim_ascii_start() {
             [b'{', rest @ ..] => starts_with(b"\"}", rest),
             [b'[', rest @ ..] => starts_with(b"{]", rest),
             [b'`', b'`', b'`', ..] => {

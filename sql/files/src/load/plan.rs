@@ -170,7 +170,7 @@ impl Planner<'_> {
             (None, Some(place)) if column.readings & NUMBERS != 0 => {
                 Err(LoadError::AmbiguousNumber(place.clone()))
             }
-            (mark, _) => Ok(mark),
+            (mark, _) => Ok(mark.or(Some(DecimalMark::Point).filter(|_| column.has_type()))),
         }
     }
 
@@ -183,7 +183,11 @@ impl Planner<'_> {
         let type_name = declared.unwrap_or(column.inferred_type());
         let conversion = self.conversion(column, type_name)?;
         let is_text = conversion == Conversion::Text;
-        let markers = if is_text { column.unquoted_markers & self.markers } else { column.markers };
+        let markers = if is_text && column.value_count > 0 {
+            column.unquoted_markers & self.markers
+        } else {
+            column.markers
+        };
         let name = &column.name;
         if is_text {
             self.warn_about_text(column, declared.is_none());
@@ -205,7 +209,7 @@ impl Planner<'_> {
 
     fn warn_about_text(&mut self, column: &ColumnSurvey, is_inferred: bool) {
         let name = &column.name;
-        for marker in markers_in(column.unquoted_markers & !self.markers) {
+        for marker in markers_in(column.unquoted_markers & !self.markers).filter(|_| column.value_count > 0) {
             self.warnings
                 .push(format!("column {name} keeps {marker:?} as text; --null '{marker}' makes it NULL"));
         }

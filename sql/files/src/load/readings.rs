@@ -31,6 +31,7 @@ pub(super) const DATES: Readings = DATE | TIMESTAMP | TIMESTAMPTZ;
 pub(super) const ORDERS: Readings = DAY_FIRST | MONTH_FIRST;
 pub(super) const TYPES: Readings = BOOLEAN | NUMBERS | DATES | TIME;
 
+const GROUP_SPACES: [&str; 5] = ["\u{a0}", "\u{202f}", " ", "'", "\u{2019}"];
 /// A larger exponent is that of a floating-point number.
 const MAX_EXACT_EXPONENT: u32 = 38;
 /// With a plus sign, a longer integer is a telephone number.
@@ -56,6 +57,7 @@ fn is_among(text: &[u8], words: &[&str]) -> bool {
 pub(super) fn readings_of(text: &[u8]) -> Readings {
     match number(text) {
         0 if is_among(text, &["true", "false"]) => BOOLEAN,
+        0 if let Some(digits) = without_group_spaces(text) => number(&digits) & (GROUPED | DECIMAL_COMMA),
         0 => time_readings(text),
         readings => readings,
     }
@@ -116,12 +118,28 @@ fn is_grouped(text: &[u8], separator: u8, mark: u8) -> bool {
         && parts.all(is_digits)
 }
 
+/// Removes the no-break spaces or apostrophes between the thousands of a number. Plain spaces count only before decimals,
+/// because a telephone number has them too.
+fn without_group_spaces(text: &[u8]) -> Option<Vec<u8>> {
+    let unsigned = text.strip_prefix(b"-").unwrap_or(text);
+    let (first, rest) = unsigned.split_at(digit_count(unsigned));
+    let separator = GROUP_SPACES.into_iter().find(|separator| rest.starts_with(separator.as_bytes()))?;
+    let rest = str::from_utf8(rest).ok().filter(|_| (1..=3).contains(&first.len()))?;
+    let (whole, decimals) = rest.split_at(rest.find(['.', ',']).unwrap_or(rest.len()));
+    let is_grouped =
+        whole.split(separator).skip(1).all(|group| group.len() == 3 && is_digits(group.as_bytes()));
+    let is_number = is_grouped && (separator != " " || !decimals.is_empty());
+    is_number.then(|| [&text[..text.len() - rest.len()], rest.replace(separator, "").as_bytes()].concat())
+}
+
 /// Appends a number in SQL's notation. Other text stays as it is.
 pub(super) fn write_number(output: &mut Vec<u8>, text: &[u8], mark: DecimalMark) {
     let (reading, separator) = match mark {
         DecimalMark::Point => (GROUPED, b','),
         DecimalMark::Comma => (DECIMAL_COMMA, b'.'),
     };
+    let digits = without_group_spaces(text);
+    let text = digits.as_deref().unwrap_or(text);
     if number(text) & reading == 0 {
         return output.extend_from_slice(text);
     }

@@ -188,7 +188,9 @@ impl<'a> Records<'a> {
         let is_first = !std::mem::replace(&mut self.has_read_row, true);
         match serde_json::from_slice::<Members<'_>>(&line) {
             Ok(members) => self.take_members(members)?,
-            Err(_) if is_first => return Err(LoadError::NotJsonLines { line: self.line() }),
+            Err(error) if is_first && (error.is_eof() || line.trim_ascii_start().starts_with(b"[")) => {
+                return Err(LoadError::NotJsonLines { line: self.line() });
+            }
             Err(error) => {
                 self.defect = Some(format!("invalid JSON: {}", error.to_string().replace(" line 1 ", " ")))
             }

@@ -225,3 +225,13 @@ fn rows_that_omit_their_last_fields_are_filled_if_many_do() {
             .starts_with("a BIGINT, b BIGINT, c BIGINT\n1|2|3\n4|5|\\N\n6|7|\\N\nwarning: many rows")
     );
 }
+
+#[test]
+fn spaces_between_thousands_comments_in_json_and_columns_of_markers_are_understood() {
+    assert_eq!(
+        loaded("a;b;c\n1\u{a0}234,5;1'000;NA\n7;2;NA\n"),
+        "a NUMERIC, b NUMERIC, c TEXT\n1234.5|1000|\\N\n7|2|\\N"
+    );
+    assert!(loaded("phone\n555 123 456\n").starts_with("phone TEXT\n555 123 456"));
+    assert!(loaded("// export\n{\"a\":1}\n").starts_with("a BIGINT\n1\nrejected line 1: invalid JSON"));
+}
