@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::{Buf, Bytes};
 use pgwire::messages::PgWireBackendMessage as Backend;
 use pgwire::messages::copy::CopyInResponse;
+use tidemill_sql_files::copy::{CopyFormat, CopyOptions};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -19,7 +20,6 @@ use super::sqlstate::{CANCELED, PROTOCOL_VIOLATION, WARNING};
 use super::statement::Sql;
 use super::wire::Wire;
 use crate::server::{Import, RequestError, blocking};
-use tidemill_sql_files::copy::{CopyFormat, CopyOptions};
 
 /// The messages that wait for the writer are joined up to this size, because a client can send each row in its own.
 const CHUNK_BYTES: usize = 64 << 10;

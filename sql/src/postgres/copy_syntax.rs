@@ -3,11 +3,11 @@
 use tidemill_sql_core::Dialect;
 use tidemill_sql_core::formats::debezium::sql_name;
 use tidemill_sql_core::schema::quoted;
+use tidemill_sql_files::copy::{CopyFormat, CopyOptions, Header};
 
 use super::error::{Error, Result};
 use super::sqlstate::{INVALID_VALUE, SYNTAX, UNSUPPORTED};
 use super::statement::{Sql, Statement, Words, name_of, string_of};
-use tidemill_sql_files::copy::{CopyFormat, CopyOptions, Header};
 
 /// The table of a `COPY`, with the names that the catalog has.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -13,6 +13,9 @@ use tidemill_sql_core::exact::TimeZone;
 use tidemill_sql_core::exact::binary::put_cell;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Row, Value};
+use tidemill_sql_files::copy::{
+    BINARY_SIGNATURE, BINARY_TRAILER, CopyFormat, CopyOptions, Header, write_row,
+};
 use tidemill_sql_ksql::engine::{AnswerRow, Tally};
 use tidemill_sql_standard::row_values;
 
@@ -23,9 +26,6 @@ use super::sqlstate::WARNING;
 use super::statement::Sql;
 use super::wire::Wire;
 use crate::server::{Request, ResponseEnd, RowStream, Rows};
-use tidemill_sql_files::copy::{
-    BINARY_SIGNATURE, BINARY_TRAILER, CopyFormat, CopyOptions, Header, write_row,
-};
 
 const ROWS_PER_FLUSH: usize = 100;
 /// How often a query that waits for rows is checked for new warnings.

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use tidemill_sql_core::Dialect;
+use tidemill_sql_files::copy::CopyOptions;
 use tidemill_sql_ksql::parser::token_texts;
 
 use super::control::Control;
@@ -11,7 +12,6 @@ use super::error::{Error, Result};
 use super::rewrite::rewritten;
 use super::sqlstate::{SYNTAX, UNSUPPORTED, WRONG_STATE};
 use crate::server::begins_query;
-use tidemill_sql_files::copy::CopyOptions;
 
 /// The first words of Postgres's statements that have no counterpart, and ksqlDB's that only the shell has.
 const UNSUPPORTED_STATEMENTS: [(&[&str], &str); 5] = [

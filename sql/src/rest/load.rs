@@ -13,8 +13,7 @@ use tidemill_sql_files::load::TargetColumn;
 
 use super::response::{HandlerResult, ok};
 use crate::responses::{LoadRequest, LoadResponse};
-use crate::server::{Caller, Import, Instance, Request, RequestError, blocking, set_property};
-use tidemill_sql_files::copy::CopyOptions;
+use crate::server::{Caller, Instance, Request, RequestError, blocking, set_property};
 
 pub(super) async fn load(
     State(instance): State<Arc<Instance>>,
@@ -23,7 +22,7 @@ pub(super) async fn load(
     body: Bytes,
 ) -> HandlerResult {
     let response = blocking(move || {
-        let (head, mut rows) =
+        let (head, rows) =
             body.split_at(body.iter().position(|byte| *byte == b'\n').map_or(body.len(), |end| end + 1));
         let head: LoadRequest = serde_json::from_slice(head).map_err(|error| {
             RequestError::BadRequest(format!("Could not parse the first line of the request: {error}"))
@@ -33,11 +32,8 @@ pub(super) async fn load(
             set_property(&mut request.properties, Dialect::TIME_ZONE, zone)?;
         }
         let target = instance.changes.import_target(&head.target, &head.columns, &request)?;
-        let mut rejected = Vec::new();
-        let import =
-            Import { target: &target, options: &CopyOptions::default(), rejected: Some(&mut rejected) };
-        let written =
-            if rows.is_empty() { 0 } else { instance.changes.import(import, &mut rows, &request)? };
+        let (written, rejected) =
+            if rows.is_empty() { (0, Vec::new()) } else { instance.changes.load(&target, rows, &request)? };
         let describe = |column: &Column| TargetColumn {
             name: field_name(&column.name),
             type_name: type_name(&column.kind),

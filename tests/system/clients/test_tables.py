@@ -94,9 +94,9 @@ class Tables(Comparison):
         sql = self.deployment.sql
         sql.execute("CREATE TABLE big (id int PRIMARY KEY, note text); CREATE MATERIALIZED VIEW big_count AS SELECT count(*) AS n FROM big")
         rows = "".join(f"{number},{'x' * 100}\n" for number in range(20_000))
-        with self.assertRaisesRegex(psycopg.errors.InvalidTextRepresentation, 'line 20001, column id, value "oops"'):
-            with sql.connection.cursor().copy("COPY big FROM STDIN CSV") as copy:
-                copy.write(rows + "oops,\n")
+        failure = self.assertRaisesRegex(psycopg.errors.InvalidTextRepresentation, 'line 20001, column id, value "oops"')
+        with failure, sql.connection.cursor().copy("COPY big FROM STDIN CSV") as copy:
+            copy.write(rows + "oops,\n")
         sql.execute("INSERT INTO big VALUES (7, 'kept')")
         self.assertEqual(sql.execute("SELECT * FROM big").fetchall(), [(7, "kept")])
         eventually(lambda: require_equal(sql.execute("SELECT n FROM big_count").fetchall(), [(1,)]))

@@ -116,6 +116,7 @@ pub fn parse_text(text: &str, kind: &SqlType, zone: &TimeZone) -> Result<Value, 
             float(trimmed, trimmed.parse::<f32>().map_err(|_| invalid())?.into())?
         }
         SqlType::Double => float(trimmed, trimmed.parse().map_err(|_| invalid())?)?,
+        SqlType::Exact(ExactType::Numeric) if is_stored_numeric(text) => Value::text(text),
         SqlType::Exact(ExactType::Numeric) => text.parse::<Numeric>()?.to_value(),
         SqlType::Decimal { precision, scale } => {
             Value::Decimal(text.parse::<Numeric>()?.fit(*precision, scale.cast_signed())?.to_decimal(*scale)?)
@@ -173,6 +174,16 @@ pub fn limited(values: impl Iterator<Item = Result<Value, ValueError>>) -> Resul
     values.map(counted).collect()
 }
 
+/// Returns whether a short text is already as a `numeric` prints, which spares its conversion to a big integer.
+fn is_stored_numeric(text: &str) -> bool {
+    let unsigned = text.strip_prefix('-').unwrap_or(text);
+    let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, "0"));
+    let is_digits =
+        |part: &str| (1..100).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_digit());
+    let is_negative_zero = text.starts_with('-') && unsigned.bytes().all(|byte| b"0.".contains(&byte));
+    is_digits(whole) && is_digits(fraction) && (whole == "0" || !whole.starts_with('0')) && !is_negative_zero
+}
+
 /// Accepts any unique prefix of a word.
 fn boolean(text: &str) -> Option<bool> {
     let lower = text.to_ascii_lowercase();
@@ -223,4 +234,18 @@ fn uuid(text: &str) -> Option<String> {
         && bare.split('-').all(is_group);
     is_valid
         .then(|| [&digits[..8], &digits[8..12], &digits[12..16], &digits[16..20], &digits[20..]].join("-"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_numeric_is_stored_as_it_prints() {
+        for text in ["0", "-0", "-0.00", "-0.01", "007", "1.50", "1.", ".5", "+1", "1e2", " 1", "-", "1.2.3"]
+        {
+            let printed = text.parse::<Numeric>().ok().map(|number| number.to_value());
+            assert_eq!(parse_text(text, &SqlType::NUMERIC, &TimeZone::UTC).ok(), printed, "{text}");
+        }
+    }
 }

@@ -166,6 +166,29 @@ pub fn parse_time(text: &str) -> Result<i64, ValueError> {
 
 /// Reads a `timestamp`, which ignores a zone in the text, or with a default `zone` a `timestamptz`.
 pub fn parse_timestamp(text: &str, zone: Option<&TimeZone>) -> Result<i64, ValueError> {
+    match (common_timestamp(text), zone) {
+        (Some((local, "Z" | "+00")), _) | (Some((local, "")), None) => Ok(local),
+        (Some((local, "")), Some(zone)) => zone.to_instant(local),
+        _ => any_timestamp(text, zone),
+    }
+}
+
+/// Reads a start of the form `2026-03-01 20:30:00`, which most files have, and returns the rest too.
+fn common_timestamp(text: &str) -> Option<(i64, &str)> {
+    let (start, rest) = text.split_at_checked(19)?;
+    let [_, _, _, _, b'-', _, _, b'-', _, _, b' ' | b'T', _, _, b':', _, _, b':', _, _] = start.as_bytes()
+    else {
+        return None;
+    };
+    let field = |position: usize, range: std::ops::Range<i64>| {
+        number(start.get(position..position + 2)?).filter(|field| range.contains(field))
+    };
+    let time = field(11, 0..24)? * HOUR + field(14, 0..60)? * MINUTE + field(17, 0..60)? * SECOND;
+    let year = number(&start[..4]).filter(|year| *year > 0)?;
+    Some((DateTime { year, month: field(5, 1..13)?, day: field(8, 1..32)?, time }.micros().ok()?, rest))
+}
+
+fn any_timestamp(text: &str, zone: Option<&TimeZone>) -> Result<i64, ValueError> {
     if let Some(micros) = special(text, i64::MIN, i64::MAX) {
         return Ok(micros);
     }
@@ -174,4 +197,28 @@ pub fn parse_timestamp(text: &str, zone: Option<&TimeZone>) -> Result<i64, Value
     let fields = Fields::read(text).ok_or_else(invalid)?;
     let local = fields.date_time().ok_or_else(invalid)?.micros()?;
     zone.map_or(Ok(local), |default| fields.zone.as_ref().unwrap_or(default).to_instant(local))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_common_form_of_a_timestamp_is_read_like_the_others() {
+        let zone = TimeZone::named("Europe/Berlin");
+        for start in [
+            "2024-02-29 02:30:00",
+            "2023-02-29T00:00:00",
+            "0000-01-01 24:00:00",
+            "2026-03-29 02:30:60",
+            "2024-+1-01 00:00:00",
+        ] {
+            for rest in ["", "Z", "+00", "+00:30", ".5", " BC"] {
+                let text = format!("{start}{rest}");
+                for zone in [None, zone.as_ref()] {
+                    assert_eq!(parse_timestamp(&text, zone).ok(), any_timestamp(&text, zone).ok(), "{text}");
+                }
+            }
+        }
+    }
 }

@@ -206,11 +206,14 @@ impl<R: BufRead> RowReader<R> {
         loop {
             let start = fields.bytes.len();
             let written = rest;
-            while let [byte, after @ ..] = rest
-                && *byte != delimiter
-            {
-                rest = after;
-                fields.bytes.push(if *byte == b'\\' { unescaped(&mut rest)? } else { *byte });
+            loop {
+                let length =
+                    rest.iter().position(|byte| *byte == delimiter || *byte == b'\\').unwrap_or(rest.len());
+                fields.bytes.extend_from_slice(&rest[..length]);
+                rest = &rest[length..];
+                let Some(escaped) = rest.strip_prefix(b"\\") else { break };
+                rest = escaped;
+                fields.bytes.push(unescaped(&mut rest)?);
             }
             self.end_field(
                 fields,
@@ -245,8 +248,14 @@ impl<R: BufRead> RowReader<R> {
                 start = fields.bytes.len();
                 is_quoted = false;
             } else if !(skips_spaces && byte == b' ' && !is_quoted && fields.bytes.len() == start) {
-                fields.has_text_after_quote |= is_quoted && byte != b' ';
-                fields.bytes.push(byte);
+                let content_length = without_end(&self.text).len();
+                let rest = &self.text[position.min(content_length)..content_length];
+                let length =
+                    rest.iter().position(|byte| *byte == delimiter || *byte == quote).unwrap_or(rest.len());
+                let plain = &self.text[position - 1..position + length];
+                fields.has_text_after_quote |= is_quoted && !plain.trim_ascii().is_empty();
+                fields.bytes.extend_from_slice(plain);
+                position += length;
             }
         }
     }

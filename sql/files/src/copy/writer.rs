@@ -31,6 +31,13 @@ pub fn write_row<'a>(
 }
 
 pub(crate) fn write_text(output: &mut Vec<u8>, delimiter: u8, field: &[u8]) {
+    // Without an early exit, the compiler tests many bytes at once.
+    if !field
+        .iter()
+        .fold(false, |found, byte| found | (*byte < b' ') | (*byte == b'\\') | (*byte == delimiter))
+    {
+        return output.extend_from_slice(field);
+    }
     for &byte in field {
         let escaped = match byte {
             8..=13 => b"btnvfr"[usize::from(byte - 8)],

@@ -10,11 +10,11 @@ use super::records::{Form, Records};
 use crate::copy::write_text;
 
 /// One request has about this many bytes of rows.
-const PART_BYTES: usize = 2 << 20;
+const PART_BYTES: usize = 4 << 20;
 /// A part also ends at this many rejected rows, so that their number in memory is bounded.
 const MAX_PART_REJECTIONS: usize = 10_000;
 /// Brokers accept records of 1 MiB by default, and the server requests of 10 MiB.
-const MAX_ROW_BYTES: usize = 7 << 20;
+const MAX_ROW_BYTES: usize = 5 << 20;
 
 pub struct Converter<'a> {
     plan: &'a LoadPlan,

@@ -170,7 +170,7 @@ impl Planner<'_> {
             (None, Some(place)) if column.readings & NUMBERS != 0 => {
                 Err(LoadError::AmbiguousNumber(place.clone()))
             }
-            (mark, _) => Ok(mark.or(Some(DecimalMark::Point).filter(|_| column.has_type()))),
+            (mark, _) => Ok(mark.or(column.has_type().then_some(DecimalMark::Point))),
         }
     }
 

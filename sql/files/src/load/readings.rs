@@ -75,6 +75,7 @@ fn number(text: &[u8]) -> Readings {
                 | NUMBERS & !BIGINT
         }
         ([], _) if is_among(rest, &["nan", "inf", "infinity"]) => DOUBLE,
+        ([_, _, _, _, ..], _) => fraction(whole, rest),
         _ => {
             fraction(whole, rest)
                 | flag(is_grouped(unsigned, b',', b'.'), GROUPED)

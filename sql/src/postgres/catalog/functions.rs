@@ -163,7 +163,7 @@ fn add_connection_functions(registry: &mut Registry<'_>) {
     });
     registry.add("set_config", 3..=3, SqlType::String, |catalog, arguments| {
         let name = text_of(&arguments[0]);
-        let value = Some(text_of(&arguments[1])).filter(|_| !arguments[1].is_null());
+        let value = (!arguments[1].is_null()).then(|| text_of(&arguments[1]));
         let lifetime = if is_true(arguments.get(2)) { Lifetime::Transaction } else { Lifetime::Session };
         let mut settings = catalog.settings.lock();
         settings.set(name, value, lifetime).map_err(|error| error.to_string())?;

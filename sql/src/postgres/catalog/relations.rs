@@ -21,11 +21,11 @@ const FIRST_USER_OID: u32 = 16_384;
 pub(super) enum Schema {
     PgCatalog,
     Public,
-    InformationSchema,
+    Information,
 }
 
 impl Schema {
-    pub(super) const ALL: [Self; 3] = [Self::PgCatalog, Self::Public, Self::InformationSchema];
+    pub(super) const ALL: [Self; 3] = [Self::PgCatalog, Self::Public, Self::Information];
 
     pub(super) fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|schema| schema.name() == name)
@@ -35,7 +35,7 @@ impl Schema {
         match self {
             Self::PgCatalog => "pg_catalog",
             Self::Public => "public",
-            Self::InformationSchema => "information_schema",
+            Self::Information => "information_schema",
         }
     }
 
@@ -43,7 +43,7 @@ impl Schema {
         match self {
             Self::PgCatalog => 11,
             Self::Public => 2_200,
-            Self::InformationSchema => 13_000,
+            Self::Information => 13_000,
         }
     }
 }

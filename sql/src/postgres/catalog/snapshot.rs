@@ -58,7 +58,7 @@ impl SystemCatalog {
     fn table(&self, name: &str) -> Option<MemoryTable> {
         let table = SystemTable::named(name)?;
         let rows = match table.schema {
-            Schema::InformationSchema => information_schema::rows(self, &table.name),
+            Schema::Information => information_schema::rows(self, &table.name),
             _ => pg_catalog::rows(self, &table.name),
         };
         Some(table.with_rows(&rows))
@@ -69,7 +69,7 @@ impl SystemCatalog {
         match schema {
             Schema::PgCatalog => true,
             Schema::Public => self.settings.lock().searches_public(),
-            Schema::InformationSchema => false,
+            Schema::Information => false,
         }
     }
 

@@ -5,25 +5,27 @@
 
 use std::io::BufRead;
 use std::sync::Arc;
+use std::sync::mpsc::{Receiver, sync_channel};
 
 use tidemill_access::{Operation, Resource};
 use tidemill_client::Producer;
-use tidemill_sql_core::exact::binary::{client_text, parse_binary};
-use tidemill_sql_core::exact::type_oids::oid_of;
-use tidemill_sql_core::exact::{TimeZone, ValueError, parse_assigned};
+use tidemill_sql_core::exact::{TimeZone, to_text};
 use tidemill_sql_core::formats::debezium::field_name;
-use tidemill_sql_core::schema::{Column, SqlType};
+use tidemill_sql_core::schema::Column;
 use tidemill_sql_core::value::Value;
+use tidemill_sql_files::copy::CopyOptions;
 use tidemill_sql_files::load::{Place, RejectedRow};
 use tidemill_sql_ksql::catalog::Source;
-use tidemill_sql_standard::assigned;
+use tidemill_streams::THREAD_STACK_BYTES;
 
 use super::TableChanges;
 use super::defaults::Defaults;
+use super::row_parser::{RowBlock, RowParser};
 use super::row_writer::{Destination, RowProblem, RowWriter, WriteError};
 use super::topic_writer::bulk_producer;
 use crate::server::request::{Request, RequestError};
-use tidemill_sql_files::copy::{CopyError, CopyFormat, CopyOptions, Fields, RowReader};
+
+const QUEUED_BLOCKS: usize = 8;
 
 /// The table of an import, and the columns that its rows have.
 pub(crate) struct ImportTarget {
@@ -85,11 +87,38 @@ impl TableChanges {
         Ok(ImportTarget { table: Arc::clone(table), columns })
     }
 
+    /// Writes one part of a file, and returns the number of its written rows and the others.
+    pub(crate) fn load(
+        &self,
+        target: &ImportTarget,
+        rows: &[u8],
+        request: &Request,
+    ) -> Result<(u64, Vec<RejectedRow>), RequestError> {
+        let table = &target.table;
+        let options = &CopyOptions::default();
+        let mut rejected = Vec::new();
+        let written = if table.is_owned() {
+            self.writers.transact_repeatedly(table, request, |transaction| {
+                rejected.clear();
+                let mut writer = RowWriter::new(table, Destination::Transaction(transaction))?;
+                self.write_rows(
+                    Import { target, options, rejected: Some(&mut rejected) },
+                    &mut &*rows,
+                    &mut writer,
+                    request,
+                )
+            })
+        } else {
+            self.import(Import { target, options, rejected: Some(&mut rejected) }, &mut &*rows, request)
+        };
+        Ok((written?, rejected))
+    }
+
     /// Writes the rows of `input`, and returns their number. A table that SQL owns gets all of them or none.
     pub(crate) fn import(
         &self,
         import: Import<'_>,
-        input: &mut dyn BufRead,
+        input: &mut (dyn BufRead + Send),
         request: &Request,
     ) -> Result<u64, RequestError> {
         let table = &import.target.table;
@@ -124,50 +153,28 @@ impl TableChanges {
     fn write_rows(
         &self,
         import: Import<'_>,
-        input: &mut dyn BufRead,
+        input: &mut (dyn BufRead + Send),
         writer: &mut RowWriter<'_>,
         request: &Request,
     ) -> Result<u64, RequestError> {
-        let Import { target, options, mut rejected } = import;
-        let table = field_name(&target.table.name);
         let settings = self.batch.commands.session(request).query_settings_for_postgres();
-        let position = |column: &Column| {
-            let position = writer.columns().iter().position(|own| own == column);
-            position
-                .ok_or_else(|| invalid(format!("column \"{}\" cannot be written", field_name(&column.name))))
-        };
         let parser = RowParser {
-            columns: &target.columns,
-            positions: target.columns.iter().map(position).collect::<Result<_, _>>()?,
+            table: &field_name(&import.target.table.name),
+            columns: &import.target.columns,
+            options: import.options,
             zone: settings.time_zone.as_deref().and_then(TimeZone::of_setting).unwrap_or(TimeZone::UTC),
-            is_binary: options.format == CopyFormat::Binary,
-            first_field: usize::from(rejected.is_some()),
+            has_lines: import.rejected.is_some(),
         };
-        let mut defaults = Defaults::new(self, &target.table, writer.columns(), request)?;
-        let mut row = Vec::new();
-        let mut reader = RowReader::new(input, options.clone());
-        let mut fields = Fields::default();
-        let unreadable = |error: CopyError, line| match error {
-            CopyError::Input(error) => invalid(error),
-            error => invalid(format!("invalid COPY data: {error} (COPY {table}, line {line})")),
-        };
-        let names: Vec<String> = target.columns.iter().map(|column| field_name(&column.name)).collect();
-        reader.skip_header(&names).map_err(|error| unreadable(error, 1))?;
-        while reader.read(&mut fields).map_err(|error| unreadable(error, reader.line()))? {
-            defaults.fill(&mut row)?;
-            let problem = match parser.parse(&fields, &mut row).and_then(|()| writer.insert(&mut row)) {
-                Ok(()) => continue,
-                Err(WriteError::Row(problem)) => problem,
-                Err(WriteError::Table(error)) => return Err(error),
-            };
-            let rejection = parser.rejection(problem, &fields, reader.line());
-            match &mut rejected {
-                Some(rejected) => rejected.push(rejection),
-                None => {
-                    return Err(invalid(format!("{} (COPY {table}, {})", rejection.reason, rejection.place)));
-                }
-            }
-        }
+        let defaults = Defaults::new(self, &import.target.table, writer.columns(), request)?;
+        let (sender, blocks) = sync_channel(QUEUED_BLOCKS);
+        std::thread::scope(|scope| {
+            let thread = std::thread::Builder::new().name("import".to_owned()).stack_size(THREAD_STACK_BYTES);
+            let parsing = thread.spawn_scoped(scope, move || parser.run(input, &sender));
+            let parsing =
+                parsing.map_err(|error| RequestError::Failed(format!("cannot start a thread: {error}")))?;
+            write_blocks(import, blocks, defaults, writer)?;
+            parsing.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        })?;
         for warning in writer.warnings() {
             request.tally.note(&warning);
         }
@@ -175,59 +182,50 @@ impl TableChanges {
     }
 }
 
-/// Converts the fields of a row to the values of their columns.
-struct RowParser<'a> {
-    columns: &'a [Column],
-    /// The position of each of `columns` in a written row.
-    positions: Vec<usize>,
-    zone: TimeZone,
-    is_binary: bool,
-    first_field: usize,
+fn write_blocks(
+    import: Import<'_>,
+    blocks: Receiver<RowBlock>,
+    mut defaults: Defaults<'_>,
+    writer: &mut RowWriter<'_>,
+) -> Result<(), RequestError> {
+    let Import { target, mut rejected, .. } = import;
+    let position = |column: &Column| {
+        let position = writer.columns().iter().position(|own| own == column);
+        position.ok_or_else(|| invalid(format!("column \"{}\" cannot be written", field_name(&column.name))))
+    };
+    let positions: Vec<usize> = target.columns.iter().map(position).collect::<Result<_, _>>()?;
+    let mut row = Vec::new();
+    for block in blocks {
+        let mut values = block.values.into_iter();
+        for parsed in block.rows {
+            let rejection = match parsed {
+                Ok(line) => {
+                    defaults.fill(&mut row)?;
+                    positions.iter().zip(&mut values).for_each(|(position, value)| row[*position] = value);
+                    match writer.insert(&mut row) {
+                        Ok(()) => continue,
+                        Err(WriteError::Row(problem)) => rejection(problem, line, writer.columns(), &row),
+                        Err(WriteError::Table(error)) => return Err(error),
+                    }
+                }
+                Err(rejection) => rejection,
+            };
+            let Some(rejected) = &mut rejected else {
+                let table = field_name(&target.table.name);
+                return Err(invalid(format!("{} (COPY {table}, {})", rejection.reason, rejection.place)));
+            };
+            rejected.push(rejection);
+        }
+    }
+    Ok(())
 }
 
-impl RowParser<'_> {
-    fn parse(&self, fields: &Fields, row: &mut [Value]) -> Result<(), WriteError> {
-        let problem = |column, message| WriteError::Row(RowProblem { column, message });
-        let count = fields.len().saturating_sub(self.first_field);
-        if let Some(missing) = self.columns.get(count) {
-            return Err(problem(None, format!("missing data for column \"{}\"", field_name(&missing.name))));
-        }
-        if count > self.columns.len() {
-            return Err(problem(None, "extra data after last expected column".to_owned()));
-        }
-        for (index, (column, &position)) in self.columns.iter().zip(&self.positions).enumerate() {
-            let value = fields
-                .get(self.first_field + index)
-                .map_or(Ok(Value::Null), |field| self.value(field, &column.kind));
-            row[position] = value.map_err(|error| problem(Some(position), error.to_string()))?;
-        }
-        Ok(())
-    }
-
-    fn value(&self, field: &[u8], kind: &SqlType) -> Result<Value, ValueError> {
-        if !self.is_binary {
-            return parse_assigned(client_text(field)?, kind, &self.zone);
-        }
-        match parse_binary(field, oid_of(kind))? {
-            // An enum is sent as text.
-            Value::String(text) if kind.stored() == SqlType::String => {
-                parse_assigned(&text, kind, &self.zone)
-            }
-            value => assigned(&value, kind),
-        }
-    }
-
-    fn rejection(&self, problem: RowProblem, fields: &Fields, line: u64) -> RejectedRow {
-        let index =
-            problem.column.and_then(|position| self.positions.iter().position(|own| *own == position));
-        let text = |field: usize| fields.get(field).filter(|_| !self.is_binary);
-        let given_line =
-            text(0).filter(|_| self.first_field > 0).and_then(|line| str::from_utf8(line).ok()?.parse().ok());
-        let column = index.map(|index| field_name(&self.columns[index].name));
-        let value = index.and_then(|index| text(self.first_field + index));
-        RejectedRow {
-            place: Place::new(given_line.unwrap_or(line), column.as_deref(), value),
-            reason: problem.message,
-        }
+fn rejection(problem: RowProblem, line: u64, columns: &[Column], row: &[Value]) -> RejectedRow {
+    let name = problem.column.map(|position| field_name(&columns[position].name));
+    let value =
+        problem.column.and_then(|position| to_text(&row[position], &columns[position].kind, &TimeZone::UTC));
+    RejectedRow {
+        place: Place::new(line, name.as_deref(), value.as_deref().map(str::as_bytes)),
+        reason: problem.message,
     }
 }

@@ -1,10 +1,11 @@
 //! The primary keys of a table that SQL owns, for the check that a new one is unique.
 //!
-//! A key is kept as 128 bits of a keyed hash. The committed keys come only from the topic, so a failed statement leaves
-//! nothing to undo.
+//! A key is kept as 128 bits of a keyed hash. The keys of the open transaction are kept apart, so a failed statement
+//! leaves nothing to undo.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
+use std::ops::Range;
 
 use tidemill_sql_ksql::engine::QueryError;
 
@@ -22,6 +23,8 @@ pub(super) struct KeySet {
     pending: HashMap<u128, bool>,
     /// The offset up to which `committed` has the topic.
     pub(super) end_offset: i64,
+    /// Whether the open transaction has read all earlier keys.
+    pub(super) is_current: bool,
     reserved_keys: usize,
     reserve: Reservation,
 }
@@ -33,6 +36,7 @@ impl KeySet {
             committed: HashSet::new(),
             pending: HashMap::new(),
             end_offset: 0,
+            is_current: false,
             reserved_keys: 0,
             reserve,
         }
@@ -79,7 +83,24 @@ impl KeySet {
         self.pending.contains_key(&self.hash(key))
     }
 
+    /// Applies the keys of a committed transaction, which occupies `offsets`. If earlier records are unread, it is later read
+    /// from the topic with them.
+    pub(super) fn commit(&mut self, offsets: Range<i64>) {
+        if self.end_offset != offsets.start {
+            return;
+        }
+        for (hash, exists) in self.pending.drain() {
+            if exists {
+                self.committed.insert(hash);
+            } else {
+                self.committed.remove(&hash);
+            }
+        }
+        self.end_offset = offsets.end;
+    }
+
     pub(super) fn forget_pending(&mut self) {
         self.pending = HashMap::new();
+        self.is_current = false;
     }
 }

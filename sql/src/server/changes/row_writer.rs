@@ -65,7 +65,6 @@ pub(super) struct RowWriter<'a> {
     required: Vec<usize>,
     /// The start of the generated keys of this statement, if the table has no primary key.
     row_id_prefix: Option<String>,
-    has_loaded_keys: bool,
     key: Vec<u8>,
     value: Vec<u8>,
     /// The records for [`Destination::Topic`] that may still fail.
@@ -89,7 +88,6 @@ impl<'a> RowWriter<'a> {
             destination,
             required: (0..columns.len()).filter(|position| table.requires(&columns[*position])).collect(),
             row_id_prefix: columns.first().filter(|key| table.is_hidden(&key.name)).map(|_| row_id_prefix()),
-            has_loaded_keys: false,
             key: Vec::new(),
             value: Vec::new(),
             deliveries: VecDeque::new(),
@@ -130,9 +128,7 @@ impl<'a> RowWriter<'a> {
         if self.row_id_prefix.is_some() {
             return Ok(None);
         }
-        if !std::mem::replace(&mut self.has_loaded_keys, true) {
-            writer.load_keys()?;
-        }
+        writer.load_keys()?;
         Ok(Some(writer))
     }
 

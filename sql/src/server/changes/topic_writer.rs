@@ -53,6 +53,8 @@ pub(super) struct TopicWriter {
     producer: BlockingProducer,
     consumer: BlockingConsumer,
     pub(super) keys: KeySet,
+    /// The number of records in the open transaction, and the last of them.
+    sent_count: i64,
     last_delivery: Option<Delivery>,
     last_use: Instant,
 }
@@ -216,6 +218,7 @@ impl TopicWriters {
             producer: self.fencing_producer(table)?,
             consumer: Consumer::connect(config).map_err(failed)?.blocking(),
             keys: KeySet::new(Box::new(self.engine.memory())),
+            sent_count: 0,
             last_delivery: None,
             last_use: Instant::now(),
         })
@@ -232,7 +235,7 @@ fn transaction_error(error: TransactionError) -> RequestError {
 impl TopicWriter {
     fn into_idle(mut self) -> Self {
         self.keys.forget_pending();
-        Self { last_delivery: None, last_use: Instant::now(), ..self }
+        Self { sent_count: 0, last_delivery: None, last_use: Instant::now(), ..self }
     }
 
     fn stable_end(&self) -> Result<i64, tidemill_client::OffsetError> {
@@ -240,8 +243,11 @@ impl TopicWriter {
         Ok(ends.get(&self.partition).copied().unwrap_or_default())
     }
 
-    /// Reads the keys that were committed since the last call.
+    /// Reads the keys that others have committed, once in a transaction.
     pub(super) fn load_keys(&mut self) -> Result<(), RequestError> {
+        if self.keys.is_current {
+            return Ok(());
+        }
         let end = self.stable_end().map_err(failed)?;
         let keys = &mut self.keys;
         let read = self.consumer.read_range(
@@ -255,6 +261,7 @@ impl TopicWriter {
         );
         read.map_err(failed)?;
         self.keys.end_offset = end;
+        self.keys.is_current = true;
         Ok(())
     }
 
@@ -269,6 +276,7 @@ impl TopicWriter {
             timestamp: None,
         };
         self.last_delivery = Some(self.producer.send_borrowed(&record)?);
+        self.sent_count += 1;
         Ok(())
     }
 
@@ -284,6 +292,8 @@ impl TopicWriter {
         }
         // The broker writes the marker of a commit after its response.
         let Some(Ok(last)) = self.last_delivery.take().map(|delivery| delivery.wait()) else { return Ok(()) };
+        // Its marker follows its last record.
+        self.keys.commit(last.offset + 1 - self.sent_count..last.offset + 2);
         let deadline = Instant::now() + READ_TIMEOUT;
         while !self.stable_end().is_ok_and(|end| end > last.offset) {
             if Instant::now() > deadline {
