@@ -6,11 +6,13 @@
 mod source;
 mod transfer;
 
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context, bail, ensure};
 use clap::{Args, ValueEnum};
+use tidemill_client::Properties;
 use tidemill_sql::responses::{Entity, LoadRequest};
 use tidemill_sql_files::load::{
     DateOrder, DecimalMark, LoadOptions, LoadPlan, PlannedColumn, Survey, catalog_name, identifier,
@@ -21,8 +23,10 @@ use self::source::Source;
 use crate::arguments::{Pair, pair};
 use crate::output::{self, Row, counted, printable};
 use crate::rest_access::RestAccess;
-use crate::sql::{Settings, SqlClient};
+use crate::sql::embedded::FOLDER;
+use crate::sql::{Settings, SqlClient, with_embedded_server};
 
+const DEV_ADDRESS: &str = "127.0.0.1:8088";
 const EXTENSIONS: [&str; 8] = [".gz", ".csv", ".tsv", ".tab", ".txt", ".jsonl", ".ndjson", ".json"];
 
 /// Arguments of `tidemill load`.
@@ -51,9 +55,9 @@ pub(crate) struct LoadArguments {
     /// Time zone of the timestamptz values that have no offset [default: that of the server]
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
-    /// URL of the SQL server
-    #[arg(long, env = "TIDEMILL_SQL_URL", value_name = "URL", default_value = "http://127.0.0.1:8088")]
-    server: String,
+    /// URL of the SQL server [default: that of `tidemill dev` if it runs, or else an embedded one with its data in ./.tidemill]
+    #[arg(long, env = "TIDEMILL_SQL_URL", value_name = "URL")]
+    server: Option<String>,
     #[command(flatten)]
     access: RestAccess,
 }
@@ -175,10 +179,24 @@ fn name_of_file(path: &Path) -> Option<String> {
 }
 
 pub(crate) fn run(arguments: &LoadArguments) -> anyhow::Result<ExitCode> {
+    if let Some(url) = &arguments.server {
+        return load(arguments, url);
+    }
+    let needs_server = arguments.append || !arguments.dry_run;
+    if !needs_server || TcpStream::connect(DEV_ADDRESS).is_ok() {
+        return load(arguments, DEV_ADDRESS);
+    }
+    eprintln!(
+        "no server listens on {DEV_ADDRESS}, so the rows go to ./{FOLDER}, which `tidemill sql` and `tidemill dev` open"
+    );
+    with_embedded_server(None, Properties::new(), |url| load(arguments, url))
+}
+
+fn load(arguments: &LoadArguments, url: &str) -> anyhow::Result<ExitCode> {
     let name =
         arguments.name.as_ref().map(|name| name.to_lowercase()).or_else(|| name_of_file(&arguments.file));
     let name = name.context("the stream or table needs a name; add --name")?;
-    let server = SqlClient::with_client(&arguments.server, &arguments.access.client(&arguments.server)?);
+    let server = SqlClient::with_client(url, &arguments.access.client(url)?);
     let mut head = LoadRequest {
         target: catalog_name(&name),
         columns: Vec::new(),
@@ -200,6 +218,13 @@ pub(crate) fn run(arguments: &LoadArguments) -> anyhow::Result<ExitCode> {
     source.hide_progress();
     output::write(&output::table(&plan.columns.iter().map(column_row).collect::<Vec<_>>()))?;
     plan.warnings.iter().for_each(output::warn);
+    let is_exact =
+        |column: &PlannedColumn| column.type_name == "NUMERIC" || column.type_name.starts_with("TIME");
+    if plan.columns.iter().any(is_exact) {
+        output::write(
+            "Query it with psql or `tidemill sql --dialect postgres`; the ksqldb dialect rounds numerics and times.\n",
+        )?;
+    }
     if arguments.dry_run {
         eprintln!(
             "{source} has {}, {} of them malformed; nothing was written",

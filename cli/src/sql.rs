@@ -115,12 +115,23 @@ pub(crate) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
     if let Some(url) = &arguments.server {
         return run_shell(arguments, interrupt, url, &state_folder().join("history"));
     }
-    let folder = Path::new(embedded::FOLDER);
-    // All stop when this function returns, the SQL server first.
     let mut properties = arguments.access.files.properties(&keys::CONNECTION)?;
     let from_file = properties.remove("bootstrap.servers");
     properties.extend(arguments.properties());
-    let (broker, bootstrap_servers) = match arguments.options.bootstrap_server.clone().or(from_file) {
+    let history = Path::new(embedded::FOLDER).join("history");
+    let cluster = arguments.options.bootstrap_server.clone().or(from_file);
+    with_embedded_server(cluster, properties, |url| run_shell(arguments, interrupt, url, &history))
+}
+
+/// Calls `act` with the address of a SQL server in this process. Without a `cluster`, a broker and a registry run too.
+pub(crate) fn with_embedded_server<T>(
+    cluster: Option<String>,
+    mut properties: Properties,
+    act: impl FnOnce(&str) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let folder = Path::new(embedded::FOLDER);
+    // All stop when this function returns, the SQL server first.
+    let (broker, bootstrap_servers) = match cluster {
         Some(servers) => (None, servers),
         None => {
             let broker = embedded::start_broker(folder, EPHEMERAL_ADDRESS, Properties::new())?;
@@ -135,7 +146,7 @@ pub(crate) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
         .flatten();
     properties.extend(registry.as_ref().map(|registry| (REGISTRY_URL.to_owned(), registry.url().to_owned())));
     let server = embedded::start_sql(&bootstrap_servers, folder, EPHEMERAL_ADDRESS, properties)?;
-    let result = run_shell(arguments, interrupt, &server.address().to_string(), &folder.join("history"));
+    let result = act(&server.address().to_string());
     server.shutdown();
     drop((registry, broker));
     result

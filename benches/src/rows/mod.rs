@@ -59,7 +59,7 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
 ];
 
 /// The groups, and the rows of other groups, that a run without `BENCH_ROWS` has.
-const STANDARD: [&str; 21] = [
+const STANDARD: [&str; 18] = [
     "broker/produce 100 B, acks=all",
     "broker/produce 1 KiB, acks=all",
     "broker/produce 1 KiB, synced",
@@ -73,9 +73,6 @@ const STANDARD: [&str; 21] = [
     "streams/pause when an instance joins",
     "nexmark",
     "sql/latency of a stateless query",
-    "sql/load a file into a stream",
-    "sql/load a file into a table with a key",
-    "sql/load a file four times as large",
     "cdc/snapshot",
     "cdc/latency at 5,000 changes/s",
     "cdc/Postgres sink",

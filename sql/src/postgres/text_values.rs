@@ -1,5 +1,6 @@
 //! The values of a REST response in the text form of the Postgres port, which the shell's CSV output has too.
 
+use tidemill_sql_core::Dialect;
 use tidemill_sql_core::exact::{TimeZone, ValueError};
 use tidemill_sql_core::value::Value;
 use tidemill_sql_ksql::analyzer::SelectedColumn;
@@ -14,9 +15,10 @@ pub(crate) struct TextValues {
 }
 
 impl TextValues {
+    /// Only the zone of `settings` counts, so that no dialect rounds a value.
     pub(crate) fn new(columns: &[SelectedColumn], settings: &QuerySettings) -> Self {
         Self {
-            columns: ResultColumn::all(columns, &Sql::generated(String::new(), settings.dialect), false),
+            columns: ResultColumn::all(columns, &Sql::generated(String::new(), Dialect::Postgres), false),
             zone: settings.time_zone.as_deref().and_then(TimeZone::of_setting).unwrap_or(TimeZone::UTC),
         }
     }

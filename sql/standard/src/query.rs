@@ -229,11 +229,13 @@ impl BatchEngine {
     }
 }
 
+type TableFactory<'a> = &'a dyn Fn(&Arc<Source>) -> Result<Arc<dyn TableProvider>, QueryError>;
+
 fn register_sources(
     query: &StandardQuery,
     catalog: &Catalog,
     context: &SessionContext,
-    provider: &dyn Fn(&Arc<Source>) -> Result<Arc<dyn TableProvider>, QueryError>,
+    provider: TableFactory<'_>,
 ) -> Result<(), QueryError> {
     let failed = |error: DataFusionError| QueryError::DataFusion { message: error.message().into_owned() };
     for name in &query.sources {
