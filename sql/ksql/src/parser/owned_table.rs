@@ -170,9 +170,12 @@ impl Parser<'_> {
             } else if self.take("DEFAULT") {
                 rules.defaults.insert(Arc::clone(&name), self.default_text()?);
             } else if self.is("KEY") {
-                let message =
-                    format!("Column `{name}` is a 'KEY' column: please use 'PRIMARY KEY' for tables.");
-                return Err(self.invalid(self.span_from(start), message));
+                let span = self.span_from(start);
+                let location = self.location(span);
+                let message = format!(
+                    "{location}: Column `{name}` is a 'KEY' column: please use 'PRIMARY KEY' for tables."
+                );
+                return Err(self.invalid(span, message));
             } else if !self.take("NULL") {
                 return Ok(ColumnDefinition { name, kind, constraint, span: self.span_from(start) });
             }
