@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::io::Read;
+use std::ops::RangeInclusive;
 
 use super::LoadError;
 use super::input::Text;
@@ -14,6 +15,9 @@ const SAMPLE_BYTES: u64 = 1 << 20;
 const SAMPLE_ROWS: usize = 1_000;
 /// The header is among this many first rows.
 const MAX_TITLE_ROWS: usize = 20;
+/// The years that can be titles, and the distances between two of them.
+const YEARS: RangeInclusive<i32> = 1700..=2200;
+const YEAR_STEPS: RangeInclusive<i32> = 1..=10;
 /// Of two that fit equally well, the earlier is taken, because commas occur in values most often.
 const DELIMITERS: [u8; 4] = *b"\t;|,";
 
@@ -29,6 +33,8 @@ pub(super) struct DelimitedLayout {
     /// The line of the header, or else that of the first row.
     pub(super) start_line: u64,
     pub(super) has_header: bool,
+    /// Whether only its years mark the header as one.
+    pub(super) has_header_of_years: bool,
     /// Whether every field has quotes, so that they do not tell text from NULL.
     pub(super) quotes_all: bool,
     /// Whether text above `start_line` was skipped without an option that says so.
@@ -61,6 +67,14 @@ impl SampleRow {
         self.cell(index).is_empty() || is_null_marker(self.cell(index))
     }
 
+    fn is_text(&self, index: usize) -> bool {
+        !self.is_missing(index) && !self.is_typed(index)
+    }
+
+    fn has_quoted_field(&self) -> bool {
+        self.fields.has_text_after_quote || (0..self.fields.len()).any(|index| self.fields.is_quoted(index))
+    }
+
     fn is_comment(&self) -> bool {
         self.fields.len() == 1 && self.cell(0).starts_with(b"#")
     }
@@ -69,13 +83,14 @@ impl SampleRow {
         (0..self.fields.len()).map(|index| self.cell(index))
     }
 
-    /// Returns whether its numbers are several ascending years, as the titles of a time series are.
+    /// Returns whether its numbers are several years that ascend in equal steps, as the titles of a time series do.
     fn has_years(&self) -> bool {
-        let numbers: Vec<&[u8]> = self.cells().filter(|cell| readings_of(cell) & TYPES != 0).collect();
-        let is_year = |cell: &&[u8]| matches!(cell, [b'1' | b'2', rest @ ..] if rest.len() == 3 && rest.iter().all(u8::is_ascii_digit));
-        numbers.len() > 1
-            && numbers.iter().all(is_year)
-            && numbers.is_sorted_by(|earlier, later| earlier < later)
+        let year =
+            |cell: &[u8]| str::from_utf8(cell).ok()?.parse::<i32>().ok().filter(|year| YEARS.contains(year));
+        let numbers = self.cells().filter(|cell| readings_of(cell) & TYPES != 0);
+        let Some(years) = numbers.map(year).collect::<Option<Vec<i32>>>() else { return false };
+        let mut steps = years.windows(2).map(|pair| pair[1] - pair[0]);
+        steps.next().is_some_and(|first| YEAR_STEPS.contains(&first) && steps.all(|step| step == first))
     }
 }
 
@@ -112,7 +127,9 @@ impl Sample {
             }
         }
         // Most programs write TSV without quotes, so that a value can start with one.
-        if delimiter == b'\t' && rows.iter().any(|row| row.fields.has_text_after_quote) {
+        let quoted_count = rows.iter().filter(|row| row.has_quoted_field()).count();
+        let continued_count = rows.iter().filter(|row| row.fields.has_text_after_quote).count();
+        if delimiter == b'\t' && 2 * continued_count > quoted_count {
             return Self::of(text, delimiter, skipped_lines, true);
         }
         Self { options, rows }
@@ -146,35 +163,39 @@ impl Sample {
         if width.max(first_width) > 1 { [fitting.count(), width, typed.count()] } else { [0; 3] }
     }
 
+    /// Returns whether most values of a column are numbers or dates, in the rows below `position`.
+    fn is_typed_column(&self, position: usize, index: usize) -> bool {
+        let present = self.rows[position + 1..].iter().filter(|row| !row.is_missing(index));
+        2 * present.clone().filter(|row| row.is_typed(index)).count() > present.count()
+    }
+
     /// Returns whether a row has text above a column of numbers or dates.
     fn has_title_above_values(&self, position: usize) -> bool {
         let row = &self.rows[position];
-        let is_typed_column = |index: usize| {
-            let present = self.rows[position + 1..].iter().filter(|row| !row.is_missing(index));
-            2 * present.clone().filter(|row| row.is_typed(index)).count() > present.count()
-        };
-        (0..row.fields.len())
-            .any(|index| !row.is_missing(index) && !row.is_typed(index) && is_typed_column(index))
+        (0..row.fields.len()).any(|index| row.is_text(index) && self.is_typed_column(position, index))
     }
 
-    /// A row is a header if it has titles above values, or years that the next row lacks. Otherwise it is a header unless it has
-    /// a number or date, or a value that its column repeats in other rows.
+    /// Returns whether a row has years, and the next row has none.
+    fn has_years_above_values(&self, position: usize) -> bool {
+        self.rows[position].has_years() && self.rows.get(position + 1).is_some_and(|next| !next.has_years())
+    }
+
+    /// A row is a header if it has titles or years above values. Otherwise it is a header unless it has a number or date, or a
+    /// value that its column repeats.
     fn is_header(&self, position: usize) -> bool {
         let row = &self.rows[position];
         let below = &self.rows[position + 1..];
         let is_repeated = |index: usize| {
-            let repeating = below
-                .iter()
-                .filter(|other| other.cell(index) == row.cell(index) && !other.cells().eq(row.cells()));
-            10 * repeating.count() > below.len()
+            10 * below.iter().filter(|other| other.cell(index) == row.cell(index)).count() > below.len()
         };
         let mut filled = (0..row.fields.len()).filter(|index| !row.is_missing(*index));
         self.has_title_above_values(position)
-            || (row.has_years() && below.first().is_some_and(|next| !next.has_years()))
+            || self.has_years_above_values(position)
             || !filled.any(|index| row.is_typed(index) || is_repeated(index))
     }
 
-    /// Returns the number of rows above the header: narrower ones, and mostly empty ones if titles above values follow.
+    /// Returns the number of rows above the header. Comments in a file of several columns are such rows. Other narrow or mostly
+    /// empty rows are so only if titles or years above values follow.
     fn preamble_length(&self) -> usize {
         let width = self.width();
         let is_full = |row: &SampleRow| {
@@ -183,19 +204,26 @@ impl Sample {
         let Some(position) = self.rows.iter().take(MAX_TITLE_ROWS).position(is_full) else { return 0 };
         let header = &self.rows[position];
         let has_titles = header.has_years() || !(0..width).any(|index| header.is_typed(index));
-        let is_narrow = |row: &SampleRow| row.fields.len() < width || row.is_comment();
-        let is_evident = self.rows[..position].iter().all(is_narrow) || self.has_title_above_values(position);
+        let is_evident = (width > 1 && self.rows[..position].iter().all(SampleRow::is_comment))
+            || self.has_title_above_values(position)
+            || self.has_years_above_values(position);
         let is_found =
             has_titles && is_evident && self.is_header(position) && self.rows[0].fields.len() <= width;
         if is_found { position } else { 0 }
     }
 
-    /// Returns whether more than a tenth of the rows, and at least two, end before the last column.
+    /// Returns whether more than a tenth of the rows, and at least two, end before the last column, and all of these look like
+    /// data. A footnote and the rest of a broken line do not: they are one text, or have text in a column of numbers or dates.
     fn has_short_rows(&self, position: usize) -> bool {
         let width = self.rows[position].fields.len();
-        let count =
-            self.rows[position..].iter().filter(|row| row.fields.len() < width && !row.is_comment()).count();
-        count > 1 && 10 * count > self.rows.len()
+        let typed: Vec<usize> = (0..width).filter(|index| self.is_typed_column(position, *index)).collect();
+        let looks_like_data = |row: &SampleRow| {
+            (row.fields.len() > 1 || row.is_typed(0)) && !typed.iter().any(|index| row.is_text(*index))
+        };
+        let mut short =
+            self.rows[position..].iter().filter(|row| row.fields.len() < width && !row.is_comment());
+        let count = short.clone().count();
+        count > 1 && 10 * count > self.rows.len() && short.all(looks_like_data)
     }
 
     fn looks_space_separated(&self) -> bool {
@@ -279,6 +307,9 @@ impl DelimitedLayout {
             titles: (0..start.fields.len()).map(title).collect(),
             start_line: start.line,
             has_header,
+            has_header_of_years: options.has_header.is_none()
+                && sample.has_years_above_values(position)
+                && !sample.has_title_above_values(position),
             quotes_all: sample.rows[position..].iter().all(is_quoted),
             has_preamble: position > 0,
             fills_rows: options.fills_rows || sample.has_short_rows(position),

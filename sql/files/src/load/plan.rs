@@ -183,13 +183,11 @@ impl Planner<'_> {
         let type_name = declared.unwrap_or(column.inferred_type());
         let conversion = self.conversion(column, type_name)?;
         let is_text = conversion == Conversion::Text;
-        let markers = if is_text && column.value_count > 0 {
-            column.unquoted_markers & self.markers
-        } else {
-            column.markers
-        };
+        // A column that has only markers is empty, unless it is known to hold text.
+        let holds_text = is_text && (column.value_count > 0 || declared.is_some());
+        let markers = if holds_text { column.unquoted_markers & self.markers } else { column.markers };
         let name = &column.name;
-        if is_text {
+        if holds_text {
             self.warn_about_text(column, declared.is_none());
         } else if let Some(place) = &column.first_nanoseconds {
             self.warnings.push(format!(
@@ -209,7 +207,7 @@ impl Planner<'_> {
 
     fn warn_about_text(&mut self, column: &ColumnSurvey, is_inferred: bool) {
         let name = &column.name;
-        for marker in markers_in(column.unquoted_markers & !self.markers).filter(|_| column.value_count > 0) {
+        for marker in markers_in(column.unquoted_markers & !self.markers) {
             self.warnings
                 .push(format!("column {name} keeps {marker:?} as text; --null '{marker}' makes it NULL"));
         }
@@ -278,6 +276,16 @@ impl Survey {
                 warnings.push(format!(
                     "the text above the header in line {line} is skipped; --skip-lines overrides that"
                 ));
+            }
+            if layout.has_header_of_years {
+                warnings.push(format!(
+                    "line {line} has years, so it is the header; --no-header loads it as a row"
+                ));
+            }
+            if layout.options.ignores_quotes && !options.ignores_quotes {
+                warnings.push(
+                    "fields continue after their closing quotes, so all quotes are read as text".to_owned(),
+                );
             }
             if layout.fills_rows && !options.fills_rows {
                 warnings

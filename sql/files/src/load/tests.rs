@@ -196,7 +196,13 @@ fn no_row_is_skipped_or_merged_without_a_warning() {
         loaded("id\tname\n1\t\"5 inch\n2\tb\n3\t6 inch\"\n")
             .contains("line 2 has quotes that may be part of its text")
     );
-    assert_eq!(loaded("id\tname\n1\t\"Al\" Smith\n"), "id BIGINT, name TEXT\n1|\"Al\" Smith");
+    assert!(
+        loaded("id\tname\n1\t\"Al\" Smith\n")
+            .starts_with("id BIGINT, name TEXT\n1|\"Al\" Smith\nwarning: fields continue")
+    );
+    assert!(
+        loaded("id\tname\n1\t\"a\"\n2\t\"b\"\n3\t\"c\"d\n").starts_with("id BIGINT, name TEXT\n1|a\n2|b\n")
+    );
     assert!(loaded("ann,,\nbob,,\ncarl,rome,x\ndan,oslo,y\n").contains("carl|rome|x"));
     assert!(loaded("1,a|b\n2,c|d\n").starts_with("column1 BIGINT, column2 TEXT\n1|a|b\n2|c|d\n"));
     assert!(loaded("a b\n1 2\n").contains("--delimiter ' '"));
@@ -208,13 +214,38 @@ fn comments_years_and_repetitions_do_not_hide_the_header() {
         loaded("# one\n# two\na,b\n1,2\n# three\n3,4\n")
             .starts_with("a BIGINT, b BIGINT\n1|2\n3|4\nrejected line 5")
     );
-    assert_eq!(
-        loaded("country,2019,2020\nChad,6.1,6.0\n"),
-        "country TEXT, 2019 NUMERIC, 2020 NUMERIC\nChad|6.1|6.0"
-    );
     assert!(
-        loaded("name,city\nAnn,Rome\nname,city\n")
-            .starts_with("name TEXT, city TEXT\nAnn|Rome\nwarning: line 3 repeats")
+        loaded("country,2019,2020\nChad,6.1,6.0\n")
+            .starts_with("country TEXT, 2019 NUMERIC, 2020 NUMERIC\nChad|6.1|6.0\nwarning: line 1 has years")
+    );
+    let rows: String = (0..12).map(|row| format!("n{row},c{row}\n")).collect();
+    assert!(
+        loaded(format!("name,city\n{rows}name,city\n"))
+            .ends_with("line 14 repeats the header; such lines are skipped")
+    );
+}
+
+#[test]
+fn a_first_row_of_data_is_neither_a_header_nor_a_preamble() {
+    for (file, first_row) in [
+        ("GET,ok\nGET,ok\nPUT,fail\nGET,ok\n", "\nGET|ok\nGET|ok\nPUT|fail\nGET|ok\n"),
+        ("Ada,1815,1852\nPlato,-428,-348\n", "\nAda|1815|1852\n"),
+        ("1001,1500\n1002,900\n", "\n1001|1500\n"),
+        ("name,city\nAl,Rome,\nBo,Oslo,\nCy,Bern,\n", "name TEXT, city TEXT\nAl|Rome\n"),
+    ] {
+        assert!(loaded(file).contains(first_row), "{file:?}: {}", loaded(file));
+    }
+    assert!(loaded("#rust\n#go\nkafka\nflink\n").contains("\n#go\nkafka\nflink"));
+    assert!(loaded("name\nSmith, Al\nJones, Bo\nLee, Cy\n").starts_with("error: line 1 has 1 field"));
+}
+
+#[test]
+fn a_declared_text_column_keeps_its_markers() {
+    let options =
+        LoadOptions { types: vec![("code".to_owned(), "text".to_owned())], ..LoadOptions::default() };
+    assert_eq!(
+        loaded_with(b"id,code\n1,NA\n", &options).unwrap(),
+        "id BIGINT, code text\n1|NA\nwarning: column code keeps \"NA\" as text; --null 'NA' makes it NULL"
     );
 }
 
@@ -224,6 +255,11 @@ fn rows_that_omit_their_last_fields_are_filled_if_many_do() {
         loaded("a,b,c\n1,2,3\n4,5\n6,7\n")
             .starts_with("a BIGINT, b BIGINT, c BIGINT\n1|2|3\n4|5|\\N\n6|7|\\N\nwarning: many rows")
     );
+    for file in
+        ["a,b,c\nx,2,3\ny,5,6\nSource: a survey\nAll rights reserved\n", "a,b,c\n1,x,3\n2,broken\nline,6\n"]
+    {
+        assert_eq!(loaded(file).matches("rejected line").count(), 2, "{file:?}");
+    }
 }
 
 #[test]
