@@ -5,7 +5,6 @@
 
 use std::io::BufRead;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, sync_channel};
 
 use tidemill_access::{Operation, Resource};
 use tidemill_client::Producer;
@@ -16,7 +15,6 @@ use tidemill_sql_core::value::Value;
 use tidemill_sql_files::copy::CopyOptions;
 use tidemill_sql_files::load::{Place, RejectedRow};
 use tidemill_sql_ksql::catalog::Source;
-use tidemill_streams::THREAD_STACK_BYTES;
 
 use super::TableChanges;
 use super::defaults::Defaults;
@@ -24,8 +22,6 @@ use super::row_parser::{RowBlock, RowParser};
 use super::row_writer::{Destination, RowProblem, RowWriter, WriteError};
 use super::topic_writer::bulk_producer;
 use crate::server::request::{Request, RequestError};
-
-const QUEUED_BLOCKS: usize = 8;
 
 /// The table of an import, and the columns that its rows have.
 pub(crate) struct ImportTarget {
@@ -166,15 +162,13 @@ impl TableChanges {
             has_lines: import.rejected.is_some(),
         };
         let defaults = Defaults::new(self, &import.target.table, writer.columns(), request)?;
-        let (sender, blocks) = sync_channel(QUEUED_BLOCKS);
-        std::thread::scope(|scope| {
-            let thread = std::thread::Builder::new().name("import".to_owned()).stack_size(THREAD_STACK_BYTES);
-            let parsing = thread.spawn_scoped(scope, move || parser.run(input, &sender));
-            let parsing =
-                parsing.map_err(|error| RequestError::Failed(format!("cannot start a thread: {error}")))?;
-            write_blocks(import, blocks, defaults, writer)?;
-            parsing.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-        })?;
+        let mut blocks = BlockWriter::new(import, defaults, writer)?;
+        // The input of `COPY` waits for its client, while that of `/load` is in memory.
+        if parser.has_lines {
+            parser.run_in_parallel(input, |block| blocks.write(block))?;
+        } else {
+            parser.run(input, |block| blocks.write(block))?;
+        }
         for warning in writer.warnings() {
             request.tally.note(&warning);
         }
@@ -182,42 +176,59 @@ impl TableChanges {
     }
 }
 
-fn write_blocks(
-    import: Import<'_>,
-    blocks: Receiver<RowBlock>,
-    mut defaults: Defaults<'_>,
-    writer: &mut RowWriter<'_>,
-) -> Result<(), RequestError> {
-    let Import { target, mut rejected, .. } = import;
-    let position = |column: &Column| {
-        let position = writer.columns().iter().position(|own| own == column);
-        position.ok_or_else(|| invalid(format!("column \"{}\" cannot be written", field_name(&column.name))))
-    };
-    let positions: Vec<usize> = target.columns.iter().map(position).collect::<Result<_, _>>()?;
-    let mut row = Vec::new();
-    for block in blocks {
+/// Completes the parsed rows with their defaults, and writes them.
+struct BlockWriter<'a, 'b, 'c> {
+    import: Import<'b>,
+    defaults: Defaults<'a>,
+    writer: &'a mut RowWriter<'c>,
+    /// The position in a written row of each column of the input.
+    positions: Vec<usize>,
+}
+
+impl<'a, 'b, 'c> BlockWriter<'a, 'b, 'c> {
+    fn new(
+        import: Import<'b>,
+        defaults: Defaults<'a>,
+        writer: &'a mut RowWriter<'c>,
+    ) -> Result<Self, RequestError> {
+        let position = |column: &Column| {
+            let position = writer.columns().iter().position(|own| own == column);
+            position
+                .ok_or_else(|| invalid(format!("column \"{}\" cannot be written", field_name(&column.name))))
+        };
+        let positions = import.target.columns.iter().map(position).collect::<Result<_, _>>()?;
+        Ok(Self { import, defaults, writer, positions })
+    }
+
+    fn write(&mut self, block: RowBlock) -> Result<(), RequestError> {
+        let mut row = Vec::new();
         let mut values = block.values.into_iter();
         for parsed in block.rows {
             let rejection = match parsed {
                 Ok(line) => {
-                    defaults.fill(&mut row)?;
-                    positions.iter().zip(&mut values).for_each(|(position, value)| row[*position] = value);
-                    match writer.insert(&mut row) {
+                    self.defaults.fill(&mut row)?;
+                    self.positions
+                        .iter()
+                        .zip(&mut values)
+                        .for_each(|(position, value)| row[*position] = value);
+                    match self.writer.insert(&mut row) {
                         Ok(()) => continue,
-                        Err(WriteError::Row(problem)) => rejection(problem, line, writer.columns(), &row),
+                        Err(WriteError::Row(problem)) => {
+                            rejection(problem, line, self.writer.columns(), &row)
+                        }
                         Err(WriteError::Table(error)) => return Err(error),
                     }
                 }
                 Err(rejection) => rejection,
             };
-            let Some(rejected) = &mut rejected else {
-                let table = field_name(&target.table.name);
+            let Some(rejected) = &mut self.import.rejected else {
+                let table = field_name(&self.import.target.table.name);
                 return Err(invalid(format!("{} (COPY {table}, {})", rejection.reason, rejection.place)));
             };
             rejected.push(rejection);
         }
+        Ok(())
     }
-    Ok(())
 }
 
 fn rejection(problem: RowProblem, line: u64, columns: &[Column], row: &[Value]) -> RejectedRow {

@@ -1,7 +1,7 @@
-//! Converts the input of `COPY` or `/load` to rows of values, in blocks. It runs beside the thread that writes them.
+//! Converts the input of `COPY` or `/load` to rows of values, in blocks.
 
 use std::io::BufRead;
-use std::sync::mpsc::SyncSender;
+use std::sync::mpsc::sync_channel;
 
 use tidemill_sql_core::exact::binary::{client_text, parse_binary};
 use tidemill_sql_core::exact::type_oids::oid_of;
@@ -12,12 +12,14 @@ use tidemill_sql_core::value::Value;
 use tidemill_sql_files::copy::{CopyError, CopyFormat, CopyOptions, Fields, RowReader};
 use tidemill_sql_files::load::{Place, RejectedRow};
 use tidemill_sql_standard::assigned;
+use tidemill_streams::THREAD_STACK_BYTES;
 
 use crate::server::request::RequestError;
 
 /// A block ends at this many rows, or at this size of their fields.
 const BLOCK_ROWS: usize = 512;
 const BLOCK_BYTES: usize = 256 << 10;
+const QUEUED_BLOCKS: usize = 8;
 
 #[derive(Default)]
 pub(super) struct RowBlock {
@@ -38,11 +40,11 @@ pub(super) struct RowParser<'a> {
 }
 
 impl RowParser<'_> {
-    /// Sends the rows up to the end of the input or its first error. It also ends when the receiver has.
+    /// Passes on the rows up to the end of the input, its first error, or the first error of `accept`.
     pub(super) fn run(
         &self,
         input: &mut (dyn BufRead + Send),
-        blocks: &SyncSender<RowBlock>,
+        mut accept: impl FnMut(RowBlock) -> Result<(), RequestError>,
     ) -> Result<(), RequestError> {
         let mut reader = RowReader::new(input, self.options.clone());
         let mut block = RowBlock::default();
@@ -58,11 +60,31 @@ impl RowParser<'_> {
                 || (is_invalid && !self.has_lines)
                 || block.rows.len() >= BLOCK_ROWS
                 || block.field_bytes >= BLOCK_BYTES;
-            let is_unwanted = is_due && blocks.send(std::mem::take(&mut block)).is_err();
-            if is_last || is_unwanted || (is_invalid && !self.has_lines) {
+            if is_due {
+                accept(std::mem::take(&mut block))?;
+            }
+            if is_last {
                 return has_row.map(drop);
             }
         }
+    }
+
+    /// Like `run`, but parses on another thread. It waits for that thread, so the input must not block.
+    pub(super) fn run_in_parallel(
+        &self,
+        input: &mut (dyn BufRead + Send),
+        accept: impl FnMut(RowBlock) -> Result<(), RequestError>,
+    ) -> Result<(), RequestError> {
+        let (sender, blocks) = sync_channel(QUEUED_BLOCKS);
+        let send = move |block| sender.send(block).map_err(|error| RequestError::Failed(error.to_string()));
+        std::thread::scope(|scope| {
+            let thread = std::thread::Builder::new().name("import".to_owned()).stack_size(THREAD_STACK_BYTES);
+            let parsing = thread.spawn_scoped(scope, || self.run(input, send));
+            let parsing =
+                parsing.map_err(|error| RequestError::Failed(format!("cannot start a thread: {error}")))?;
+            blocks.into_iter().try_for_each(accept)?;
+            parsing.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        })
     }
 
     fn unreadable(&self, error: CopyError, line: u64) -> RequestError {
