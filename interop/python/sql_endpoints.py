@@ -43,6 +43,7 @@ def requests(stream):
         # It would end the queries of all checks: a pattern that is none is refused before.
         ("/ksql/terminate", [{"deleteTopicList": ["("]}], 400, lambda answer: answer["error_code"] == 40000),
         ("/inserts-stream", [{"target": stream}, {"ID": 1, "V": "a"}], 200, lambda answer: answer["status"] == "ok"),
+        ("/load", [{"target": stream, "columns": ["V"]}], 200, lambda answer: answer["columns"][0]["name"] == "v"),
         ("/query", [{"ksql": first}], 200, lambda answer: answer[1] == {"row": {"columns": ["a"]}}),
         ("/query-stream", [{"sql": first}], 200, lambda answer: answer[1] == ["a"]),
     ]

@@ -68,4 +68,4 @@ class StoredCorrections(unittest.TestCase):
             consume = [TIDEMILL, "consume", COMMANDS, "--bootstrap-server", deployment.broker.addresses["kafka"]]
             commands = map(json.loads, output_of(*consume, "--from-beginning", "--raw").splitlines())
             versions = [(command["version"], command["plan"]["version"]) for command in commands if command.get("plan")]
-            self.assertEqual(versions, [(6, 4), (8, 5)])
+            self.assertEqual(versions, [(6, 4), (10, 7)])

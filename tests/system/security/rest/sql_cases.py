@@ -91,6 +91,10 @@ def inserts(target, rule):
     return Case("POST /inserts-stream", rule, lines, shows='"ok"')
 
 
+def load(target, rule):
+    return Case("POST /load", rule, json.dumps({"target": target, "columns": []}) + "\n1\ta\tb\n", shows='"written":1')
+
+
 ROUTES = [
     Case("GET /", "describe_server", ok=307),
     Case("GET /info", "describe_server"),
@@ -113,6 +117,8 @@ ROUTES = [
     Case("POST /close-query", "describe_server", {"queryId": "unknown"}, ok=400),
     inserts("written", "write_topic"),
     inserts("hidden_spare", "foreign_resource"),
+    load("WRITTEN", "write_topic"),
+    load("HIDDEN_SPARE", "foreign_resource"),
 ]
 UNKNOWN_ROUTES = [Case("GET /unknown", "describe_server", ok=404), Case("GET /healthcheck/x", "describe_server", ok=404)]
 

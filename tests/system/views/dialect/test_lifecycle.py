@@ -45,7 +45,7 @@ class Lifecycle(unittest.TestCase):
                 expected = self.database.execute(query, given).fetchall()
                 self.assertTrue(expected)
                 self.assertEqual(self.sql.connection.execute(query, given, binary=is_binary).fetchall(), expected)
-        with self.assertRaisesRegex(psycopg.Error, "Nowhere is unknown"):
+        with self.assertRaisesRegex(psycopg.Error, 'invalid value for parameter "TimeZone": "Nowhere"'):
             self.sql.execute("SET TIME ZONE 'Nowhere'")
         with self.assertRaisesRegex(psycopg.Error, "Line: 2, Col: 3: .*jsonb"):
             self.sql.execute("CREATE MATERIALIZED VIEW never AS SELECT\n  doc > 5 FROM t")

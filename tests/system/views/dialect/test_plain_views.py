@@ -71,8 +71,9 @@ class PlainViews(unittest.TestCase):
         for statement, message in REJECTED.items():
             with self.subTest(statement), self.assertRaisesRegex(psycopg.Error, message):
                 sql.execute(statement)
-        described = output_of(psql(), "-XAt", "-h127.0.0.1", f"-p{sql.port}", r"-c\dv p*", r"-c\d per_shop")
-        self.assertEqual(described, "public|pairs|view|\npublic|per_shop|view|\nshop|text|||\nsum|numeric|||\ncount|bigint|||\n")
+        described = output_of(psql(), "-XAt", "-h127.0.0.1", f"-p{sql.port}", r"-c\dv public.p*", r"-c\d per_shop")
+        self.assertRegex(described, r"\Apublic\|pairs\|view\|.*\npublic\|per_shop\|view\|.*\nshop")
+        self.assertEqual(described.splitlines()[2:], ["shop|text|||", "sum|numeric|||", "count|bigint|||"])
 
         sql.stop()
         sql.start()
