@@ -129,6 +129,12 @@ impl Consumer {
         self.ends(partitions, LATEST).await
     }
 
+    /// Returns the offset of the next record of `partition` without waiting; `None` if it is not known yet.
+    #[must_use]
+    pub fn known_position(&self, partition: &TopicPartition) -> Option<i64> {
+        Some(self.shared.state.lock().fetcher.position(partition)??.offset)
+    }
+
     /// Returns the distance from the position to the end offset as of the last fetch, or `None` before the
     /// first fetch.
     #[must_use]

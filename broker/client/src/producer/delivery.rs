@@ -291,6 +291,12 @@ impl Delivery {
         self.batch.wait_for_all()
     }
 
+    /// Returns the partition to which the record is sent.
+    #[must_use]
+    pub fn partition(&self) -> &TopicPartition {
+        &self.batch.partition
+    }
+
     /// Whether both records are in the same batch. They then succeed or fail together, unless the batch is
     /// split.
     #[must_use]

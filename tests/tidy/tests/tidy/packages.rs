@@ -14,7 +14,7 @@ const SHARED: [&str; 6] = [
     "tidemill-text",
 ];
 /// All other permitted dependencies.
-const ALLOWED: [(&str, &[&str]); 41] = [
+const ALLOWED: [(&str, &[&str]); 42] = [
     ("tidemill-access", &[]),
     ("tidemill-recovery", &[]),
     ("tidemill-text", &[]),
@@ -28,6 +28,7 @@ const ALLOWED: [(&str, &[&str]); 41] = [
     ("tidemill-log", &["tidemill-protocol"]),
     ("tidemill-credentials", &[]),
     ("tidemill-client", &["tidemill-protocol", "tidemill-credentials"]),
+    ("tidemill-cuts", &["tidemill-client"]),
     ("tidemill-broker", &["tidemill-protocol", "tidemill-log", "tidemill-http", "tidemill-credentials"]),
     ("tidemill-schemas", &[]),
     (
@@ -40,6 +41,7 @@ const ALLOWED: [(&str, &[&str]); 41] = [
         "tidemill-streams",
         &[
             "tidemill-client",
+            "tidemill-cuts",
             "tidemill-http",
             "tidemill-http-server",
             "tidemill-registry-client",
@@ -53,6 +55,7 @@ const ALLOWED: [(&str, &[&str]); 41] = [
     (
         "tidemill-connect",
         &[
+            "tidemill-cuts",
             "tidemill-connect-api",
             "tidemill-date-format",
             "tidemill-converters",
@@ -112,6 +115,7 @@ const ALLOWED: [(&str, &[&str]); 41] = [
             "tidemill-connect-api",
             "tidemill-converters",
             "tidemill-credentials",
+            "tidemill-cuts",
             "tidemill-date-format",
             "tidemill-http",
             "tidemill-http-server",
