@@ -83,14 +83,14 @@ pub use runtime::{
     offset_backup_topic, topology_topic,
 };
 pub use state::{
-    CustomChange, CustomStore, Emission, KeyValueStore, ReadOnlyKeyValueStore, ReadOnlySessionStore,
-    ReadOnlyVersionedStore, ReadOnlyWindowStore, SessionStore, StateError, StateMemory, StoreEntry,
-    StoreScan, VersionedKeyValueStore, WindowStore,
+    CustomChange, CustomStore, Emission, EpochStatus, KeyValueStore, ReadOnlyKeyValueStore,
+    ReadOnlySessionStore, ReadOnlyVersionedStore, ReadOnlyWindowStore, SessionStore, StateError, StateMemory,
+    StoreEntry, StoreScan, StoreSnapshot, VersionedKeyValueStore, WindowStore,
 };
 pub use task_id::TaskId;
 pub use testing::{
     CommitRule, RunSize, TestDriverError, TestDriverOptions, TestInputTopic, TestOutputTopic, TestState,
     TopologyTestDriver,
 };
-pub use topology::{Optimization, Topology, TopologyError};
+pub use topology::{EpochOptions, EpochOutput, Optimization, Topology, TopologyError};
 pub use windows::{JoinWindows, SessionWindows, SlidingWindows, TimeWindows, Window, Windowed};

@@ -5,6 +5,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidemill_client::TopicPartition;
+
 use crate::operator::ProcessError;
 use crate::operator::{OperatorContext, PunctuationId, PunctuationType};
 use crate::record::{Data, Record};
@@ -71,6 +73,12 @@ pub trait Processor<K: Data, V: Data, K2: Data, V2: Data>: Send + 'static {
         _context: &mut ProcessorContext<'_, '_, K2, V2>,
     ) -> Result<(), ProcessError> {
         Ok(())
+    }
+
+    /// Returns whether it has effects of its input left that only a punctuation emits. A topology that runs
+    /// [in epochs](crate::Topology::in_epochs) does not end an epoch before.
+    fn has_unfinished_work(&self) -> bool {
+        false
     }
 
     /// Called once when the task closes, unless it failed.
@@ -272,7 +280,7 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
     /// Returns the partition and the offset of the record, as [`record_metadata`](Self::record_metadata) does.
     #[must_use]
     pub fn record_position(&self) -> Option<(i32, i64)> {
-        (self.inner.topic.is_some() && self.offset >= 0).then_some((self.inner.task.partition, self.offset))
+        (self.inner.topic.is_some() && self.offset >= 0).then_some((self.inner.partition, self.offset))
     }
 
     /// Returns the greatest timestamp that the task has processed, the current record's included; -1 before the first.
@@ -292,6 +300,19 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
     #[must_use]
     pub fn is_caught_up(&self) -> bool {
         self.inner.time.is_caught_up
+    }
+
+    /// Returns the partitions because of which the task is not [caught up](Self::is_caught_up).
+    #[must_use]
+    pub fn lagging_partitions(&self) -> &Arc<[TopicPartition]> {
+        self.inner.lagging
+    }
+
+    /// Returns the source partition of the current run, also for a record that a processor has created. It is the partition of
+    /// the task, unless the topology runs [in epochs](crate::Topology::in_epochs).
+    #[must_use]
+    pub fn input_partition(&self) -> i32 {
+        self.inner.partition
     }
 
     /// Returns the id of the task.

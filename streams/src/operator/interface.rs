@@ -7,6 +7,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidemill_client::TopicPartition;
+
 use super::TaskStores;
 use super::drop_log::DropLog;
 use super::error::message_of;
@@ -57,6 +59,10 @@ pub(crate) struct OperatorContext<'a> {
     pub(crate) time: TaskTime,
     /// The source topic of the run; `None` during a flush or punctuation.
     pub(crate) topic: Option<&'a Arc<str>>,
+    /// The source partition of the run. It is that of the task, unless the task runs in epochs.
+    pub(crate) partition: i32,
+    /// The partitions that had unprocessed input when the wall-clock punctuations last fired.
+    pub(crate) lagging: &'a Arc<[TopicPartition]>,
     /// Whether user code requested a commit.
     pub(crate) commit_requested: &'a mut bool,
     pub(crate) progress: &'a StreamTimeAdvances,
@@ -240,6 +246,11 @@ pub(crate) trait Operator: Send + 'static {
         Ok(())
     }
 
+    /// Returns whether it has effects of its input left that only a punctuation emits. An epoch does not end before.
+    fn has_unfinished_work(&self) -> bool {
+        false
+    }
+
     /// Called once, after everything else, unless the task failed.
     fn close(&mut self) {}
 }
@@ -261,6 +272,8 @@ pub(crate) trait RunProcessor: Send {
         timestamp: i64,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError>;
+    /// See [`Operator::has_unfinished_work`].
+    fn has_unfinished_work(&self) -> bool;
     /// See [`Operator::close`].
     fn close(&mut self);
 }
@@ -293,6 +306,10 @@ impl<O: Operator> RunProcessor for ErasedOperator<O> {
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
         self.operator.punctuate(punctuation, timestamp, context)
+    }
+
+    fn has_unfinished_work(&self) -> bool {
+        self.operator.has_unfinished_work()
     }
 
     fn close(&mut self) {

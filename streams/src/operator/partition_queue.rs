@@ -72,6 +72,8 @@ pub(crate) enum QueueError {
 pub(crate) struct RunLimit {
     /// The maximum number of records.
     pub(crate) max_records: usize,
+    /// The run ends before this offset.
+    pub(crate) end_offset: i64,
     /// The run ends before the first record with a greater timestamp, where another queue comes first.
     pub(crate) last_timestamp: i64,
     /// The run ends after the first record that reaches this timestamp, when a punctuation is due.
@@ -86,6 +88,8 @@ pub(crate) struct TakenRun {
     pub(crate) run: ErasedRun,
     /// How they move the stream time.
     pub(crate) progress: StreamTimeAdvances,
+    /// The offset after the last of them.
+    pub(crate) end_offset: i64,
 }
 
 /// The type-erased interface of a queue.
@@ -120,8 +124,8 @@ pub(crate) trait PartitionQueue: Send {
     /// Returns the greatest event time of the records before that offset, milliseconds; -1 if there was none.
     fn taken_time_ms(&self) -> i64;
 
-    /// Restores the committed partition time.
-    fn resume(&mut self, time_ms: i64);
+    /// Restores the committed partition time. With `offset`, the queue has that offset to commit before its first push.
+    fn resume(&mut self, time_ms: i64, offset: Option<i64>);
 }
 
 /// Chooses a record's event time from the record and the greatest event time of its partition so far; a negative
@@ -247,21 +251,26 @@ impl<K: Data, V: Data> PartitionQueue for TypedQueue<K, V> {
 
     fn take_run(&mut self, limit: RunLimit) -> TakenRun {
         let mut length = 0;
+        let mut end_offset = 0;
         let mut progress = StreamTimeAdvances::since(limit.stream_time_ms);
         for record in self.records.iter().take(limit.max_records) {
             let is_due = |until_ms: i64| length > 0 && progress.last_ms() >= until_ms;
-            if record.timestamp > limit.last_timestamp || limit.until_ms.is_some_and(is_due) {
+            if record.offset() >= limit.end_offset
+                || record.timestamp > limit.last_timestamp
+                || limit.until_ms.is_some_and(is_due)
+            {
                 break;
             }
             progress.note(record.offset(), record.timestamp);
             self.taken_time_ms = self.taken_time_ms.max(record.timestamp);
             length += 1;
+            end_offset = record.offset() + 1;
         }
         let run = ErasedRun::new(self.records.drain(..length).collect());
         if self.records.is_empty() {
             self.records.shrink_to(IDLE_CAPACITY);
         }
-        TakenRun { run, progress }
+        TakenRun { run, progress, end_offset }
     }
 
     fn next_offset(&self) -> Option<i64> {
@@ -272,7 +281,8 @@ impl<K: Data, V: Data> PartitionQueue for TypedQueue<K, V> {
         self.taken_time_ms
     }
 
-    fn resume(&mut self, time_ms: i64) {
+    fn resume(&mut self, time_ms: i64, offset: Option<i64>) {
+        self.end_offset = self.end_offset.or(offset);
         self.partition_time = self.partition_time.max(time_ms);
         self.taken_time_ms = self.taken_time_ms.max(time_ms);
     }
@@ -296,7 +306,7 @@ mod tests {
     }
 
     fn at_most(last_timestamp: i64, until_ms: Option<i64>) -> RunLimit {
-        RunLimit { max_records: 10, last_timestamp, until_ms, stream_time_ms: -1 }
+        RunLimit { max_records: 10, end_offset: i64::MAX, last_timestamp, until_ms, stream_time_ms: -1 }
     }
 
     const ONE: Option<&[u8]> = Some(&[0, 0, 0, 0, 0, 0, 0, 1]);

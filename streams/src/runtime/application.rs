@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemill_client::{Admin, BlockingAdmin, Consumer};
+use tidemill_cuts::SourceMarks;
 use tidemill_environment::SystemClock;
 
 use super::alignment::AlignmentPlan;
@@ -35,7 +36,7 @@ use crate::operator::task_metrics::TaskMetrics;
 #[cfg(feature = "query-server")]
 use crate::queries::Finder;
 use crate::queries::Locations;
-use crate::state::{PublishedState, StateDirectory, StateError};
+use crate::state::{EpochStatus, PublishedState, StateDirectory, StateError, StoreSnapshot};
 use crate::task_id::TaskId;
 use crate::topology::Topology;
 
@@ -178,7 +179,7 @@ impl Application {
             backup_topic_ids,
             guard,
             globals: Arc::clone(&globals),
-            max_task_idle: config.max_task_idle,
+            max_task_idle: config.max_task_idle.filter(|_| topology.epochs().is_none()),
             alignment,
             undecodable: Undecodable::from(&config.deserialization_exceptions),
             failure_handlers: config.failure_handlers(),
@@ -381,6 +382,25 @@ impl Application {
         let threads = self.threads.lock().clone();
         let remaining = threads.map_or(timeout, |threads| threads.remove_abandoned_members(timeout));
         self.close(remaining)
+    }
+
+    /// Returns the latest state of [`EpochOptions::store`](crate::EpochOptions::store) at which the sources have the `wanted`
+    /// positions. Returns `None` if the task is on another instance, or has not been at such a cut recently.
+    #[must_use]
+    pub fn snapshot(&self, wanted: &SourceMarks) -> Option<Arc<StoreSnapshot>> {
+        self.published.snapshot(wanted)
+    }
+
+    /// Returns the positions for which [`snapshot`](Self::snapshot) has a result, latest first.
+    #[must_use]
+    pub fn recent_epochs(&self) -> Vec<SourceMarks> {
+        self.published.recent_epochs()
+    }
+
+    /// Returns the progress of a topology that runs in epochs, if its task runs on this instance.
+    #[must_use]
+    pub fn epoch_status(&self) -> Option<EpochStatus> {
+        self.published.epoch_status()
     }
 
     /// Returns the counters summed over all tasks since the start.

@@ -13,6 +13,7 @@ mod application;
 mod assignor;
 mod config;
 mod deployed;
+mod epochs;
 mod errors;
 mod local_state;
 mod metrics;

@@ -10,6 +10,7 @@ use tidemill_config::{Settings, warn};
 use super::TopicPlan;
 use super::config::StreamsConfig;
 use super::deployed::{CheckedTopology, remove_closed_members};
+use super::epochs::cut_topic_plan;
 use super::errors::kinds::StartError;
 use super::errors::undecodable::Undecodable;
 use super::task::global_tables::GlobalTables;
@@ -50,6 +51,14 @@ pub(super) fn prepare_topics(
     }
     validation::check_source_changelogs(admin, topology)?;
     let has_offset_backup = offset_backup::prepare(admin, config, settings)?;
+    if topology.epochs().is_some() {
+        internal::ensure(
+            admin,
+            &[cut_topic_plan(&config.application_id)],
+            config.replication_factor,
+            settings,
+        )?;
+    }
     let internal_topics = topology.internal_topics(&config.application_id);
     // The owner of a guard makes these checks itself.
     if guard.is_none() {
@@ -120,6 +129,13 @@ pub(super) fn record_topology(
 /// Makes the checks that need no cluster.
 pub(super) fn check_definition(topology: &Topology, config: &StreamsConfig) -> Result<(), StartError> {
     check_names(topology, config)?;
+    if topology.epochs().is_some()
+        && (topology.sub_topologies().len() != 1 || topology.patterns().next().is_some())
+    {
+        let conflict =
+            "a topology that runs in epochs must be one sub-topology, without topic patterns".to_owned();
+        return Err(StartError::Config(ConfigError::Conflict { key: "application.id", conflict }));
+    }
     join_key_warnings(topology).iter().for_each(|warning| warn(warning));
     if cfg!(not(feature = "rocksdb")) {
         check_stores_without_database(topology)?;

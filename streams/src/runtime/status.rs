@@ -166,7 +166,7 @@ impl Status {
     }
 
     /// Interrupts the polls of all threads, so that they check for other work.
-    pub(super) fn wake_threads(&self) {
+    pub(crate) fn wake_threads(&self) {
         self.wake_up.notify_waiters();
     }
 

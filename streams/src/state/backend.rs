@@ -137,6 +137,33 @@ pub(crate) type Found<'a> = &'a mut dyn FnMut(usize, &[u8]) -> Result<(), StateE
 pub(crate) trait StateView: Send + Sync {
     /// Visits entries as [`StateBackend::scan`] does.
     fn scan(&self, min: &[u8], end: Option<&[u8]>, visit: Visit<'_>) -> Result<(), StateError>;
+
+    /// Visits the entries with `min <= key < end` in descending order.
+    fn scan_back(&self, min: &[u8], end: &[u8], visit: Visit<'_>) -> Result<(), StateError>;
+
+    /// Returns the stored value of `key`.
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateError> {
+        let mut found = None;
+        self.scan(key, Some(&[key, &[0]].concat()), &mut |_, stored| {
+            found = Some(stored.to_vec());
+            ControlFlow::Break(())
+        })?;
+        Ok(found)
+    }
+}
+
+impl StateView for Arc<dyn StateView> {
+    fn scan(&self, min: &[u8], end: Option<&[u8]>, visit: Visit<'_>) -> Result<(), StateError> {
+        (**self).scan(min, end, visit)
+    }
+
+    fn scan_back(&self, min: &[u8], end: &[u8], visit: Visit<'_>) -> Result<(), StateError> {
+        (**self).scan_back(min, end, visit)
+    }
+
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateError> {
+        (**self).get(key)
+    }
 }
 
 /// Committed state of one task. Readable from every thread, written by the task's owner alone.

@@ -51,6 +51,11 @@ impl StateView for MemoryView {
         visit_range(&self.0, min, end, visit);
         Ok(())
     }
+
+    fn scan_back(&self, min: &[u8], end: &[u8], visit: Visit<'_>) -> Result<(), StateError> {
+        range(&self.0, min, Some(end)).rev().find(|(key, value)| visit(key, value).is_break());
+        Ok(())
+    }
 }
 
 impl MemoryBackend {

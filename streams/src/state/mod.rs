@@ -45,8 +45,8 @@ pub use custom_store::{CustomChange, CustomStore};
 pub use error::StateError;
 pub use key_value_store::KeyValueStore;
 pub use query::{
-    ReadOnlyKeyValueStore, ReadOnlySessionStore, ReadOnlyVersionedStore, ReadOnlyWindowStore, StoreEntry,
-    StoreScan,
+    EpochStatus, ReadOnlyKeyValueStore, ReadOnlySessionStore, ReadOnlyVersionedStore, ReadOnlyWindowStore,
+    StoreEntry, StoreScan, StoreSnapshot,
 };
 #[cfg(feature = "rocksdb")]
 pub use rocksdb_store::StateMemory;

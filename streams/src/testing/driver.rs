@@ -387,7 +387,7 @@ impl DriverState {
         let mut with_tasks = self.topology.sub_topologies().iter().filter(|part| !part.is_global);
         let reader = with_tasks.position(|part| part.sources.contains(&source));
         if let Some(reader) = reader {
-            self.tasks[reader].add_topic(source, topic);
+            self.tasks[reader].add_partition(source, &tidemill_client::TopicPartition::new(topic, 0));
             self.readers.insert(topic.to_owned(), reader);
         }
         Ok(reader)

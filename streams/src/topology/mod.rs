@@ -3,9 +3,10 @@
 //! The DSL adds `node`s to the mutable `graph`. Building it yields the immutable `plan`, split by
 //! `sub_topology`, or an `error`. `describe` prints it like Kafka Streams (with `java_order`), and `mermaid`
 //! draws it. `optimization` selects the topology optimizations, and `topic_pattern` resolves pattern
-//! subscriptions. `lineage` follows records through repartition topics.
+//! subscriptions. `lineage` follows records through repartition topics. `epoch_options` makes a topology run in epochs.
 
 mod describe;
+mod epoch_options;
 mod error;
 mod graph;
 mod java_order;
@@ -17,6 +18,7 @@ mod plan;
 mod sub_topology;
 mod topic_pattern;
 
+pub use epoch_options::{EpochOptions, EpochOutput};
 pub use error::TopologyError;
 pub use optimization::Optimization;
 pub use plan::Topology;

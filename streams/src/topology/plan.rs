@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::describe::describe;
+use super::epoch_options::EpochOptions;
 use super::mermaid::mermaid;
 use super::node::{Node, StoreSpec, TopicName};
 use super::sub_topology::SubTopology;
@@ -20,6 +21,7 @@ use crate::state::{
 pub struct Topology {
     plan: Arc<TopologyPlan>,
     drop_listener: Option<DropListener>,
+    epochs: Option<Arc<EpochOptions>>,
 }
 
 /// The validated parts of a topology.
@@ -46,7 +48,7 @@ impl NodeGraph for Topology {
 impl Topology {
     /// Creates a topology of its parts.
     pub(super) fn new(plan: TopologyPlan) -> Self {
-        Self { plan: Arc::new(plan), drop_listener: None }
+        Self { plan: Arc::new(plan), drop_listener: None, epochs: None }
     }
 
     /// Returns this topology with a listener that its tasks call for every record they drop, such as a late
@@ -54,6 +56,22 @@ impl Topology {
     #[must_use]
     pub fn on_dropped_record(self, listener: impl Fn(&DroppedRecord) + Send + Sync + 'static) -> Self {
         Self { drop_listener: Some(Arc::new(listener)), ..self }
+    }
+
+    /// Returns this topology for execution in epochs, as materialized views use it. One task then reads all partitions, and
+    /// commits at the cuts of its input. The topology must name its topics, and have no repartition topic.
+    #[must_use]
+    pub fn in_epochs(self, options: EpochOptions) -> Self {
+        Self { epochs: Some(Arc::new(options)), ..self }
+    }
+
+    pub(crate) fn epochs(&self) -> Option<&EpochOptions> {
+        self.epochs.as_deref()
+    }
+
+    /// Returns a topology of other parts, with the same settings.
+    pub(super) fn with_parts(&self, plan: TopologyPlan) -> Self {
+        Self { plan: Arc::new(plan), ..self.clone() }
     }
 
     pub(crate) fn drop_listener(&self) -> Option<&DropListener> {

@@ -120,7 +120,7 @@ impl Topology {
                 topics.push(TopicName::External(topic.to_owned()));
             }
         }
-        Ok(Self::new(parts))
+        Ok(self.with_parts(parts))
     }
 }
 

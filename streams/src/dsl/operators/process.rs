@@ -188,6 +188,10 @@ where
         Ok(())
     }
 
+    fn has_unfinished_work(&self) -> bool {
+        self.processor.has_unfinished_work()
+    }
+
     fn punctuate(
         &mut self,
         punctuation: PunctuationId,

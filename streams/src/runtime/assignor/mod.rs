@@ -32,6 +32,7 @@ pub use messages::StateHost;
 
 use super::errors::kinds::ThreadError;
 use super::restore::changelogs::Changelogs;
+use super::topics::internal::TopicPlan;
 use super::topics::sources::SourceTopics;
 use crate::state::StateDirectory;
 use crate::task_id::TaskId;
@@ -150,37 +151,24 @@ impl TaskAssignor {
     }
 }
 
-/// The sub-topology that reads each topic.
-type SubTopologyByTopic = BTreeMap<String, usize>;
-
-fn tasks(readers: &SubTopologyByTopic, metadata: &Metadata) -> BTreeMap<TaskId, Vec<TopicPartition>> {
+fn tasks(plan: &TopicPlan, metadata: &Metadata) -> BTreeMap<TaskId, Vec<TopicPartition>> {
     let mut tasks: BTreeMap<TaskId, Vec<TopicPartition>> = BTreeMap::new();
-    for (topic, sub_topology) in readers {
-        let Some(topic) = metadata.topics.get(topic.as_str()) else {
-            continue;
-        };
+    for topic in plan.readers.keys().filter_map(|topic| metadata.topics.get(topic.as_str())) {
         for partition in &topic.partitions {
-            let id = TaskId { sub_topology: *sub_topology, partition: partition.partition };
             let partition = TopicPartition::new(Arc::clone(&topic.name), partition.partition);
-            tasks.entry(id).or_default().push(partition);
+            if let Some(id) = plan.task_of(&partition) {
+                tasks.entry(id).or_default().push(partition);
+            }
         }
     }
     tasks
 }
 
-fn member(
-    readers: &SubTopologyByTopic,
-    subscription: &MemberSubscription,
-    report: &SubscriptionInfo,
-) -> Member {
-    let task = |partition: &TopicPartition| {
-        let sub_topology = *readers.get(&*partition.topic)?;
-        Some(TaskId { sub_topology, partition: partition.partition })
-    };
+fn member(plan: &TopicPlan, subscription: &MemberSubscription, report: &SubscriptionInfo) -> Member {
     Member {
         // A member without valid user data counts as a separate process.
         process: if report.process.is_empty() { &subscription.member_id } else { &report.process }.clone(),
-        owned: subscription.owned.iter().filter_map(task).collect(),
+        owned: subscription.owned.iter().filter_map(|partition| plan.task_of(partition)).collect(),
         positions: report.positions.clone(),
         ..Member::default()
     }
@@ -227,7 +215,7 @@ impl Assignor for TaskAssignor {
         let stopped = || AssignError { reason: "the application has stopped".to_owned() };
         let sources = self.sources.upgrade().ok_or_else(stopped)?;
         let plan = sources.plan_again(metadata).map_err(|error| self.inbox.fail(error))?;
-        let tasks = tasks(&plan.readers, metadata);
+        let tasks = tasks(&plan, metadata);
         let mut ordered: Vec<&MemberSubscription> = members.iter().collect();
         ordered.sort_unstable_by(|one, other| one.order().cmp(&other.order()));
         let report = |member: &&MemberSubscription| {
@@ -237,7 +225,7 @@ impl Assignor for TaskAssignor {
         let reports: Vec<SubscriptionInfo> = ordered.iter().map(report).collect();
         let subscribed = ordered.iter().zip(&reports);
         let mut given: Vec<Member> =
-            subscribed.map(|(subscription, report)| member(&plan.readers, subscription, report)).collect();
+            subscribed.map(|(subscription, report)| member(&plan, subscription, report)).collect();
         let ends = self.ends(&tasks);
         let with_own_layout = reports.partition_point(|report| !self.has_other_layout(report.deployment));
         distribute(&ends, &mut given[..with_own_layout], self.rules);

@@ -12,6 +12,7 @@ use std::thread;
 mod delayed;
 
 use delayed::RunEnds;
+use tidemill_client::TopicPartition;
 
 use super::delays::Delay;
 use crate::operator::TaskStores;
@@ -51,6 +52,10 @@ pub(super) struct Nodes {
     current_node: usize,
     /// The topic that the current run comes from.
     topic: Option<Arc<str>>,
+    /// The partition that the current or the last run comes from.
+    partition: i32,
+    /// The partitions that had unprocessed input when the wall-clock punctuations last fired.
+    lagging: Arc<[TopicPartition]>,
     delays: Vec<Delay>,
     /// See [`Delay::precedes`].
     releasing: Option<usize>,
@@ -92,12 +97,20 @@ impl Nodes {
             progress: StreamTimeAdvances::since(-1),
             current_node: 0,
             topic: None,
+            partition: id.partition,
+            lagging: Arc::default(),
             topology: topology.clone(),
         }
     }
 
-    pub(crate) fn set_caught_up(&mut self, is_caught_up: bool) {
-        self.time.is_caught_up = is_caught_up;
+    pub(crate) fn set_lagging(&mut self, partitions: Arc<[TopicPartition]>) {
+        self.time.is_caught_up = partitions.is_empty();
+        self.lagging = partitions;
+    }
+
+    /// See [`Operator::has_unfinished_work`](crate::operator::interface::Operator::has_unfinished_work).
+    pub(super) fn has_unfinished_work(&self) -> bool {
+        self.processors.iter().flatten().any(|processor| processor.has_unfinished_work())
     }
 
     /// Sets the wall-clock time.
@@ -134,19 +147,21 @@ impl Nodes {
         self.guarded(|nodes| nodes.each(|processor, context| processor.init(context)))
     }
 
-    /// Processes a run that `source` read from `topic`.
+    /// Processes a run that `source` read from `partition`.
     ///
     /// # Errors
     /// [`TaskError`] if a node fails or panics.
     pub(crate) fn process(
         &mut self,
         source: usize,
-        topic: &Arc<str>,
+        partition: &TopicPartition,
         taken: TakenRun,
     ) -> Result<(), TaskError> {
         self.time.stream_ms = taken.progress.last_ms();
         self.progress = taken.progress;
-        self.topic = Some(Arc::clone(topic));
+        self.topic = Some(Arc::clone(&partition.topic));
+        self.partition = partition.partition;
+        self.drops.partition = Some(partition.partition);
         self.drops.topic.clone_from(&self.topic);
         self.counts.add(source, taken.run.len());
         self.guarded(|nodes| nodes.forward(source, taken.run))?;
@@ -258,6 +273,8 @@ impl Nodes {
             task: self.id,
             time: self.time,
             topic: self.topic.as_ref(),
+            partition: self.partition,
+            lagging: &self.lagging,
             commit_requested: &mut self.commit_requested,
             progress: &self.progress,
             punctuations: &mut self.punctuations,

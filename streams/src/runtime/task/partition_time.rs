@@ -4,7 +4,7 @@
 //! base64 of: u8 version = 2 | i64 big-endian, ms | metadata of processors
 //! ```
 //!
-//! The processor metadata is absent, or has one entry: the frontier of an aligned task.
+//! The processor metadata is absent, or has one entry: the frontier of an aligned task, or the mark of a commit at a cut.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -17,6 +17,19 @@ const VERSION: u8 = 2;
 
 /// One entry, the length of its key, and the key; the value follows.
 const FRONTIER_ENTRY: &[u8] = b"\0\0\0\x01\0\0\0\x11tidemill.frontier";
+
+/// Likewise, with the value 1.
+const CUT_ENTRY: &[u8] = b"\0\0\0\x01\0\0\0\x0ctidemill.cut\0\0\0\0\0\0\0\x01";
+
+/// Encodes the partition time of a commit at a cut.
+pub(crate) fn encode_cut(time_ms: i64) -> String {
+    STANDARD.encode([&[VERSION], &time_ms.to_be_bytes()[..], CUT_ENTRY].concat())
+}
+
+/// Returns whether an offset was committed at a cut.
+pub(crate) fn is_cut(metadata: &str) -> bool {
+    STANDARD.decode(metadata).is_ok_and(|bytes| bytes.get(1 + size_of::<i64>()..) == Some(CUT_ENTRY))
+}
 
 /// Encodes a partition time in milliseconds, and the event time of the next record if tasks are aligned.
 pub(crate) fn encode(time_ms: i64, frontier: Option<i64>) -> String {
@@ -75,6 +88,8 @@ mod tests {
         assert_eq!(encode(258, None), "AgAAAAAAAAEC");
         assert_eq!(decode(&encode(258, Some(7))), 258);
         assert_eq!([None, Some(7)].map(|frontier| decode_frontier(&encode(258, frontier))), [None, Some(7)]);
+        assert_eq!(decode(&encode_cut(258)), 258);
+        assert!(is_cut(&encode_cut(258)) && !is_cut(&encode(258, Some(1))));
         // Followed by processor metadata.
         assert_eq!(decode("AgAAAAAAAAECAAAAAA=="), 258);
         assert_eq!([decode(""), decode("a note")], [-1, -1]);

@@ -1,16 +1,23 @@
-//! One input topic of a task: its queued records, and the problems found in them.
+//! One input partition of a task: its queued records, and the problems found in them.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+
+use tidemill_client::{BlockingConsumer, TopicPartition};
 
 use crate::operator::output::OutgoingRecord;
 use crate::operator::partition_queue::{PartitionQueue, SourceRecord};
 
-pub(super) struct SourceQueue {
-    pub(super) topic: Arc<str>,
+pub(crate) struct SourceQueue {
+    pub(crate) partition: TopicPartition,
     pub(super) node: usize,
-    pub(super) queue: Box<dyn PartitionQueue>,
+    pub(crate) queue: Box<dyn PartitionQueue>,
+    /// The offset at which processing stops.
+    pub(super) limit: i64,
+    /// The offset after the last processed record.
+    pub(crate) consumed: i64,
+    /// The Kafka timestamp of the last fetched record; -1 if there is none.
+    pub(crate) last_record_ms: i64,
     /// Dead-letter records of undecodable input, sent once processing has passed their offset.
     pub(super) dead_letters: VecDeque<(i64, OutgoingRecord)>,
     /// Whether a join depends on the bytes of its keys, and no difference has been reported yet.
@@ -18,6 +25,25 @@ pub(super) struct SourceQueue {
 }
 
 impl SourceQueue {
+    /// Returns whether a record has been fetched, also by an earlier owner.
+    pub(crate) fn has_had_records(&self) -> bool {
+        self.queue.next_offset().is_some_and(|next| next > 0) || self.queue.len() > 0
+    }
+
+    /// Returns the offset before which all records are processed. The consumer alone passes transaction markers.
+    pub(crate) fn read_offset(&self, consumer: &BlockingConsumer) -> i64 {
+        let position = if self.queue.len() == 0 { consumer.known_position(&self.partition) } else { None };
+        position.or(self.queue.next_offset()).unwrap_or(0)
+    }
+
+    /// Notes records that are about to be queued. A topic that was recreated starts at a lower offset.
+    pub(super) fn note_fetched(&mut self, records: &[SourceRecord<'_>]) {
+        if let Some((first, last)) = records.first().zip(records.last()) {
+            self.consumed = self.consumed.min(first.offset);
+            self.last_record_ms = last.timestamp;
+        }
+    }
+
     /// Warns if the first key of a batch would be hashed to another partition than its producer has chosen.
     pub(super) fn check_key(&mut self, records: &[SourceRecord<'_>]) {
         // A panic of the serde is reported when the record is queued.
@@ -28,7 +54,7 @@ impl SourceQueue {
             tidemill_config::warn(&format_args!(
                 "the key serde writes other bytes than the producer of topic {}, so a join looks for its rows in other \
                  partitions and misses them; use the producer's exact schema or format, or repartition the topic first",
-                self.topic
+                self.partition.topic
             ));
         }
     }

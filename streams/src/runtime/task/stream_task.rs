@@ -6,48 +6,45 @@
 //! [`Task::prepare_commit`] and [`Task::finish_commit`]; between them the owner waits for all output to be
 //! acknowledged. After an error the task must be dropped.
 
-use std::collections::VecDeque;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_client::RunRecord;
+use tidemill_client::{RunRecord, TopicPartition};
 
 use super::nodes::Nodes;
 use super::source_queue::SourceQueue;
 use super::state::TaskState;
-use crate::drop_reason::DropReason;
 use crate::operator::TaskError;
 use crate::operator::failed_records::{FailedRecords, RECORDS_AFTER_FAILURE};
 use crate::operator::failure_handlers::FailureHandlers;
 use crate::operator::output::OutgoingRecord;
-use crate::operator::partition_queue::{PartitionQueue, QueueError, RunLimit, SourceRecord};
+use crate::operator::partition_queue::RunLimit;
 use crate::operator::punctuation::PunctuationType;
 use crate::operator::task_metrics::TaskMetrics;
 use crate::runtime::errors::undecodable::Undecodable;
 use crate::runtime::metrics::node_counts::NodeCounts;
 use crate::state::{Changes, Emission, PublishedState, StateBackend, StoreTimes, logged_change};
 use crate::task_id::TaskId;
-use crate::topology::{NodeRole, NodeSetup, Topology};
+use crate::topology::{NodeSetup, Topology};
 
 /// A delayed record can still fail, so the input is kept for dead letters until the next release. This many records force one.
 const MAX_UNRELEASED_RECORDS: usize = 10_000;
 
 /// The input queues, processors and state of one task.
 pub(crate) struct Task {
-    id: TaskId,
-    topology: Topology,
-    queues: Vec<SourceQueue>,
-    nodes: Nodes,
+    pub(super) id: TaskId,
+    pub(super) topology: Topology,
+    pub(super) queues: Vec<SourceQueue>,
+    pub(super) nodes: Nodes,
     state: TaskState,
-    undecodable: Undecodable,
-    needs_commit: bool,
+    pub(super) undecodable: Undecodable,
+    pub(super) needs_commit: bool,
     /// How many records were processed before the last commit.
     committed_records: u64,
     /// The records processed since the delayed ones were last released.
     unreleased_records: usize,
     /// Since when a queue has been empty with no consumer lag.
-    idle_since: Option<Duration>,
+    pub(super) idle_since: Option<Duration>,
 }
 
 /// The result of the first commit phase.
@@ -126,129 +123,13 @@ impl Task {
         };
         for source in &topology.sub_topologies()[id.sub_topology].sources {
             for topic in topology.nodes()[*source].role.topics() {
-                task.add_topic(*source, &topic.resolve(options.application_id));
+                task.add_partition(
+                    *source,
+                    &TopicPartition::new(topic.resolve(options.application_id), id.partition),
+                );
             }
         }
         Ok(task)
-    }
-
-    /// Adds an input topic to a source node, unless the task already reads it.
-    pub(crate) fn add_topic(&mut self, source: usize, topic: &str) {
-        let is_read = self.queues.iter().any(|queue| *queue.topic == *topic);
-        if let NodeRole::Source { queue, .. } = &self.topology.nodes()[source].role
-            && !is_read
-        {
-            let added = SourceQueue {
-                topic: topic.into(),
-                node: source,
-                queue: queue(),
-                dead_letters: VecDeque::new(),
-                // Partition 0 may be the only one.
-                checks_keys: self.id.partition > 0 && self.topology.is_joined_with_repartitioned(source),
-            };
-            // Equal timestamps go in the order of the sources.
-            let place = self.queues.partition_point(|queue| queue.node <= source);
-            self.queues.insert(place, added);
-        }
-    }
-
-    /// Removes the other topics before the task starts; it would otherwise wait for their records.
-    pub(crate) fn retain_topics(&mut self, is_read: impl Fn(&str) -> bool) {
-        self.queues.retain(|queue| is_read(&queue.topic));
-    }
-
-    /// Removes an input topic and its queued records.
-    pub(crate) fn remove_topic(&mut self, topic: &str) {
-        self.queues.retain(|queue| *queue.topic != *topic);
-        self.nodes.failed_records.forget(topic, i64::MAX);
-    }
-
-    /// Decodes and queues fetched records of one of the task's topics; `end_offset` is the offset after the last.
-    ///
-    /// # Errors
-    /// [`TaskError`] if a record cannot be read.
-    pub(crate) fn push(
-        &mut self,
-        topic: &str,
-        records: &[SourceRecord<'_>],
-        end_offset: i64,
-    ) -> Result<(), TaskError> {
-        let task = self.id;
-        let partition = self.id.partition;
-        let source = self.queues.iter_mut().find(|source| *source.topic == *topic);
-        let source = source.expect("only the task's own topics are fetched for it");
-        self.needs_commit = true;
-        source.check_key(records);
-        self.nodes.failed_records.keep(&source.topic, records);
-        let queue = &mut source.queue;
-        let mut rest = records;
-        loop {
-            let Nodes { metrics, drops, .. } = &mut self.nodes;
-            let mut dropped = |reason, offset| {
-                drops.topic = Some(Arc::clone(&source.topic));
-                drops.add(metrics, reason, offset);
-                drops.topic = None;
-            };
-            let pushed = catch_unwind(AssertUnwindSafe(|| queue.push(rest, end_offset, &mut dropped)));
-            let topic = || topic.to_owned();
-            return match pushed {
-                Ok(Ok(())) => Ok(()),
-                Ok(Err(QueueError::Deserialize { offset, source: error })) => {
-                    let failed = rest.iter().position(|record| record.offset == offset);
-                    if let Some(failed) = failed.filter(|_| self.undecodable.skips(&error)) {
-                        dropped(DropReason::Undecodable(error.to_string()), offset);
-                        let letter =
-                            self.undecodable.dead_letter(&source.topic, partition, &rest[failed], &error);
-                        source.dead_letters.extend(letter.map(|letter| (offset, letter)));
-                        rest = &rest[failed + 1..];
-                        continue;
-                    }
-                    Err(TaskError::Deserialize { task, topic: topic(), partition, offset, source: error })
-                }
-                Ok(Err(QueueError::InvalidTimestamp { offset, timestamp })) => {
-                    Err(TaskError::InvalidTimestamp { task, topic: topic(), partition, offset, timestamp })
-                }
-                Err(panic) => Err(self.nodes.panicked(source.node, panic.as_ref())),
-            };
-        }
-    }
-
-    /// Returns whether the next record in timestamp order is known. If only some queues are empty, they must
-    /// have had no consumer lag for `max_idle` (KIP-695).
-    pub(crate) fn knows_next(
-        &mut self,
-        now: Duration,
-        max_idle: Duration,
-        lag: impl Fn(&str) -> Option<i64>,
-    ) -> bool {
-        let is_empty = |source: &&SourceQueue| source.queue.len() == 0;
-        let empty = || self.queues.iter().filter(is_empty);
-        let count = empty().count();
-        if count == 0 || count == self.queues.len() {
-            self.idle_since = None;
-            return true;
-        }
-        if empty().any(|source| lag(&source.topic) != Some(0)) {
-            self.idle_since = None;
-            return false;
-        }
-        let since = *self.idle_since.get_or_insert(now);
-        now.saturating_sub(since) >= max_idle
-    }
-
-    /// Returns whether any input queue is empty.
-    pub(crate) fn has_empty_queue(&self) -> bool {
-        self.queues.iter().any(|source| source.queue.len() == 0)
-    }
-
-    /// Returns the queue of each topic.
-    pub(crate) fn queues(&self) -> impl Iterator<Item = (&Arc<str>, &dyn PartitionQueue)> {
-        self.queues.iter().map(|source| (&source.topic, &*source.queue))
-    }
-
-    /// Returns the number of queued records of each topic.
-    pub(crate) fn queued(&self) -> impl Iterator<Item = (&Arc<str>, usize)> {
-        self.queues().map(|(topic, queue)| (topic, queue.len()))
     }
 
     /// Processes one run of at most `max_records` from the queue whose head has the smallest timestamp.
@@ -269,11 +150,19 @@ impl Task {
         let source = &mut self.queues[chosen];
         let until_ms = self.nodes.next_punctuation_ms();
         let stream_time_ms = self.nodes.stream_time_ms();
-        let taken = source.queue.take_run(RunLimit { max_records, last_timestamp, until_ms, stream_time_ms });
+        let end_offset = source.limit;
+        let taken = source.queue.take_run(RunLimit {
+            max_records,
+            end_offset,
+            last_timestamp,
+            until_ms,
+            stream_time_ms,
+        });
+        source.consumed = taken.end_offset;
         let length = taken.run.len();
         self.nodes.metrics.processed_records += length as u64;
         self.needs_commit = true;
-        self.nodes.process(source.node, &source.topic, taken)?;
+        self.nodes.process(source.node, &source.partition, taken)?;
         self.nodes.end_run(length)?;
         self.nodes.report_failed_records();
         if self.has_delays() {
@@ -304,10 +193,10 @@ impl Task {
 
     /// Outputs the dead-letter records that the next commit covers. Later input is read again after a crash.
     fn release_dead_letters(&mut self) {
-        for SourceQueue { topic, queue, dead_letters, .. } in &mut self.queues {
+        for SourceQueue { partition, queue, dead_letters, .. } in &mut self.queues {
             let next_offset = queue.next_offset().unwrap_or_default();
-            if self.unreleased_records == 0 {
-                self.nodes.failed_records.forget(topic, next_offset);
+            if self.unreleased_records == 0 && partition.partition == self.id.partition {
+                self.nodes.failed_records.forget(&partition.topic, next_offset);
             }
             while let Some((_, letter)) = dead_letters.pop_front_if(|(offset, _)| *offset < next_offset) {
                 self.nodes.output.push(letter);
@@ -327,10 +216,12 @@ impl Task {
     }
 
     /// Records whether the task has processed its topics to their ends, for the punctuations that are due at `wall_ms`.
-    pub(crate) fn note_lag(&mut self, wall_ms: i64, lag: impl Fn(&str) -> Option<i64>) {
+    pub(crate) fn note_lag(&mut self, wall_ms: i64, lag: impl Fn(&TopicPartition) -> Option<i64>) {
         if self.next_wall_clock_ms().is_some_and(|due_ms| due_ms <= wall_ms) {
-            self.nodes.set_caught_up(
-                self.queues.iter().all(|source| source.queue.len() == 0 && lag(&source.topic) == Some(0)),
+            let is_behind =
+                |source: &&SourceQueue| source.queue.len() > 0 || lag(&source.partition) != Some(0);
+            self.nodes.set_lagging(
+                self.queues.iter().filter(is_behind).map(|source| source.partition.clone()).collect(),
             );
         }
     }
@@ -358,7 +249,8 @@ impl Task {
             store.stage(&mut changes).map_err(|source| TaskError::State { task: self.id, source })?;
             let mut reached = store.times();
             let changelog = self.topology.stores()[index].source.as_ref();
-            let is_changelog = |source: &&SourceQueue| changelog.is_some_and(|log| log.topic == source.topic);
+            let is_changelog =
+                |source: &&SourceQueue| changelog.is_some_and(|log| log.topic == source.partition.topic);
             if let Some(source) = self.queues.iter().find(is_changelog) {
                 reached.stream_time_ms = reached.stream_time_ms.max(source.queue.taken_time_ms());
                 source_offsets.extend(source.queue.next_offset().map(|offset| (index, offset)));
@@ -407,18 +299,21 @@ impl Task {
         std::mem::take(&mut self.nodes.output)
     }
 
-    /// Returns the topic, offset to commit and partition time of each input; the partition is the task's.
-    pub(crate) fn offsets(&self) -> impl Iterator<Item = (&str, i64, i64)> {
+    /// Returns the partition, offset to commit and partition time of each input.
+    pub(crate) fn offsets(&self) -> impl Iterator<Item = (&TopicPartition, i64, i64)> {
         let offset = |source: &SourceQueue| source.queue.next_offset();
-        self.queues
-            .iter()
-            .filter_map(move |source| Some((&*source.topic, offset(source)?, source.queue.taken_time_ms())))
+        self.queues.iter().filter_map(move |source| {
+            Some((&source.partition, offset(source)?, source.queue.taken_time_ms()))
+        })
     }
 
-    /// Restores the committed partition time of an input topic, in milliseconds.
-    pub(crate) fn resume(&mut self, topic: &str, time_ms: i64) {
-        let sources = self.queues.iter_mut().filter(|source| *source.topic == *topic);
-        sources.for_each(|source| source.queue.resume(time_ms));
+    /// Restores the committed partition time of an input, in milliseconds. `offset` is where it continues.
+    pub(crate) fn resume(&mut self, partition: &TopicPartition, offset: i64, time_ms: i64) {
+        for source in self.queues.iter_mut().filter(|source| source.partition == *partition) {
+            // Each commit in epochs has the offsets of all inputs, because their metadata tells whether it is at a cut.
+            source.queue.resume(time_ms, self.topology.epochs().map(|_| offset));
+            source.consumed = offset;
+        }
         self.nodes.resume(time_ms);
     }
 
@@ -523,6 +418,9 @@ impl Task {
     /// Returns the queue to serve and the last timestamp up to which no other queue would be served first. Equal
     /// timestamps go in the order of the queues.
     fn choose_queue(&self, horizon: i64) -> Option<(usize, i64)> {
+        if self.topology.epochs().is_some() {
+            return Some((self.choose_epoch_queue()?, horizon));
+        }
         let heads = || self.queues.iter().map(|source| source.queue.head_timestamp()).enumerate();
         let waiting = || heads().filter_map(|(queue, head)| Some((queue, head?)));
         let (chosen, _) =

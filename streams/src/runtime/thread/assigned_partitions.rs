@@ -52,7 +52,7 @@ impl AssignedPartitions {
     }
 
     fn missing_input(&self, task: TaskId) -> Option<TopicPartition> {
-        self.sources.inputs_of(task).find(|partition| !self.contains(partition))
+        self.sources.inputs_of(task).into_iter().find(|partition| !self.contains(partition))
     }
 
     /// Returns a partition that keeps a task from starting, if there is one.
@@ -128,16 +128,18 @@ impl AssignedPartitions {
                 let sought = consumer.seek_to_beginning(std::slice::from_ref(partition));
                 sought.map_err(consumer_error("seek in a repartition topic"))?;
             }
+            let mut next_offset = position.offset;
             if let Some(guard) = context.guard.as_ref().filter(|_| !is_repartitioned)
                 && let Some(offset) = guard.check(position)?
             {
                 consumer.seek(partition, offset).map_err(consumer_error("seek in a source topic"))?;
+                next_offset = Some(offset);
             }
             let Some(reader) = self.readers.get(partition) else { continue };
             if let Some(task) = running.get_mut(&reader.task) {
-                task.add_topic(reader.source, &partition.topic);
-                if let Some(time_ms) = position.partition_time_ms {
-                    task.resume(&partition.topic, time_ms);
+                task.add_partition(reader.source, partition);
+                if let Some((offset, time_ms)) = next_offset.zip(position.partition_time_ms) {
+                    task.resume(partition, offset, time_ms);
                 }
             }
         }

@@ -18,6 +18,7 @@ use tidemill_recovery::{Recoverable, Recovery};
 
 use crate::operator::failure_handlers::RecordFailureHandler;
 use crate::operator::output::{OutgoingRecord, Placement};
+use crate::runtime::epochs::{CommitCut, CutOutput};
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::errors::sent_records::SentRecords;
 use crate::runtime::topics::offset_backup::{CommitBackup, Offsets};
@@ -44,6 +45,8 @@ pub(super) struct RecordSender {
     transaction: TransactionPhase,
     /// Whether sink records were sent since [`RecordSender::end_linger`].
     has_output: bool,
+    /// Present while a task runs in epochs.
+    pub(super) cut_output: Option<CutOutput>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,6 +85,7 @@ impl RecordSender {
             sent,
             transaction,
             has_output: false,
+            cut_output: None,
         })
     }
 
@@ -151,7 +155,7 @@ impl RecordSender {
         let run: Vec<RunRecord<'_>> = run.collect();
         self.begin()?;
         let deliveries = self.producer.send_run(partition, &run).map_err(ThreadError::Send)?;
-        deliveries.into_iter().for_each(|delivery| self.note(delivery));
+        deliveries.into_iter().for_each(|delivery| self.note_output(delivery));
         Ok(())
     }
 
@@ -178,11 +182,19 @@ impl RecordSender {
         });
         drop(headers);
         match sent {
-            Ok(delivery) if self.sent.are_kept() => self.sent.keep(record, delivery),
-            Ok(delivery) => self.note(delivery),
+            Ok(delivery) if self.sent.are_kept() => {
+                self.cut_output.iter_mut().for_each(|output| output.note(&delivery));
+                self.sent.keep(record, delivery);
+            }
+            Ok(delivery) => self.note_output(delivery),
             Err(error) => return self.skip(record, ThreadError::Send(error)),
         }
         Ok(())
+    }
+
+    fn note_output(&mut self, delivery: Delivery) {
+        self.cut_output.iter_mut().for_each(|output| output.note(&delivery));
+        self.note(delivery);
     }
 
     /// Notes a delivery whose outcome a commit waits for.
@@ -238,8 +250,8 @@ impl RecordSender {
     /// Waits until all sent records are acknowledged, and commits `offsets`. Returns false if a rebalance
     /// defers the offset commit.
     ///
-    /// The `backup` is part of the transaction. Without one it is written last, so that it
-    /// never covers output that was not acknowledged.
+    /// The `backup` and the `cut` are part of the transaction. Without one they are written last, so that they
+    /// never cover output that was not acknowledged.
     ///
     /// # Errors
     /// [`ThreadError`] if a send or the commit fails. With transactions, the caller must then abort.
@@ -248,21 +260,23 @@ impl RecordSender {
         consumer: &BlockingConsumer,
         offsets: Offsets,
         mut backup: Option<CommitBackup>,
+        cut: Option<&CommitCut>,
     ) -> Result<bool, ThreadError> {
         if self.is_transactional() {
             self.begin()?;
             if let Some(backup) = &mut backup {
-                self.send_backup(std::mem::take(&mut backup.records))?;
+                self.send_internal(std::mem::take(&mut backup.records))?;
                 // The changes are acknowledged while the offsets are added to the transaction.
                 self.producer.end_linger();
             }
-            if let Some(group) = consumer.group_metadata() {
+            if let Some(group) = consumer.group_metadata().filter(|_| !offsets.is_empty() || cut.is_none()) {
                 let sent = self.producer.send_offsets_to_transaction(offsets, &group);
                 sent.map_err(ThreadError::Transaction)?;
             }
             if let Some(backup) = backup {
-                self.send_backup(backup.wait_for_changelog_records())?;
+                self.send_internal(backup.wait_for_changelog_records())?;
             }
+            self.send_cut(cut)?;
             wait_for(|| self.producer.commit_transaction())?;
             self.transaction = TransactionPhase::Ready;
             self.unconfirmed.clear();
@@ -273,16 +287,27 @@ impl RecordSender {
         let is_committed = offsets.is_empty() || commit_offsets(consumer, offsets)?;
         if let Some(mut backup) = backup {
             if is_committed {
-                self.send_backup(std::mem::take(&mut backup.records))?;
+                self.send_internal(std::mem::take(&mut backup.records))?;
             }
             // The commit that repeats deferred offsets does not repeat the changes.
-            self.send_backup(backup.wait_for_changelog_records())?;
+            self.send_internal(backup.wait_for_changelog_records())?;
+            self.confirm()?;
+        }
+        if cut.is_some() {
+            self.send_cut(cut)?;
             self.confirm()?;
         }
         Ok(is_committed)
     }
 
-    fn send_backup(&mut self, records: Vec<ProducerRecord>) -> Result<(), ThreadError> {
+    fn send_cut(&mut self, cut: Option<&CommitCut>) -> Result<(), ThreadError> {
+        let Some((cut, output)) = cut.zip(self.cut_output.as_mut()) else { return Ok(()) };
+        self.producer.end_linger();
+        let record = output.record(cut);
+        self.send_internal(vec![record])
+    }
+
+    fn send_internal(&mut self, records: Vec<ProducerRecord>) -> Result<(), ThreadError> {
         for record in records {
             let delivery = self.producer.send(record).map_err(|error| match error {
                 SendError::Transaction { source } => ThreadError::Transaction(source),

@@ -106,7 +106,7 @@ impl Scheduler {
     ) -> Result<TurnResult, ThreadError> {
         let max_idle = self.context.max_task_idle;
         let now = self.context.clock.now().monotonic;
-        let lag = |topic: &str| consumer.lag(&TopicPartition::new(topic, id.partition));
+        let lag = |partition: &TopicPartition| consumer.lag(partition);
         let Some(task) = tasks.get_mut(&id) else { return Ok(TurnResult::default()) };
         if max_idle.is_some_and(|max_idle| !task.knows_next(now, max_idle, lag)) {
             return Ok(TurnResult::default());

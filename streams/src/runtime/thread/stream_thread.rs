@@ -323,6 +323,7 @@ impl StreamThread {
                 (true, true) => ThreadPhase::Running,
                 (true, false) => ThreadPhase::Idle,
             };
+            tasks.report_epochs();
             let metrics = tasks.metrics();
             let mut restoring = tasks.restore_progress();
             tasks.save_positions(received)?;
@@ -420,7 +421,7 @@ impl StreamThread {
             } else if tasks.all_run() {
                 let is_paused = self.options.status.is_paused();
                 let punctuation = if is_paused { Duration::MAX } else { tasks.time_until_wall_clock() };
-                let commit = if tasks.are_busy() { self.time_until_commit(tasks) } else { Duration::MAX };
+                let commit = tasks.time_until_step(&self.consumer, self.time_until_commit(tasks), is_paused);
                 let following = if tasks.has_standbys() { STANDBY_POLL } else { Duration::MAX };
                 let aligning = if tasks.await_alignment() && !is_paused { PEER_WAIT } else { Duration::MAX };
                 self.options.config.poll.min(commit).min(punctuation).min(following).min(aligning)
@@ -463,7 +464,11 @@ impl StreamThread {
             let time_left = self.time_until_commit(tasks).min(MAX_PROCESSING);
             tasks.process(&self.consumer, time_left)?
         };
-        if !tasks.must_commit() && !self.time_until_commit(tasks).is_zero() {
+        let mut is_due = self.time_until_commit(tasks).is_zero();
+        if tasks.runs_in_epochs() {
+            is_due = tasks.wants_epoch_commit(&self.consumer, is_due)?;
+        }
+        if !tasks.must_commit() && !is_due {
             return Ok((any, None));
         }
         let began = self.options.clock.now().monotonic;

@@ -8,12 +8,13 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use tidemill_client::{AdminError, BlockingAdmin, ErrorCode, NewTopic, Properties};
+use tidemill_client::{AdminError, BlockingAdmin, ErrorCode, NewTopic, Properties, TopicPartition};
 use tidemill_config::Settings;
 
 use super::validation;
 use crate::runtime::errors::kinds::StartError;
 use crate::state::StoreKind;
+use crate::task_id::TaskId;
 use crate::topology::{NodeRole, SubTopology, TopicName, Topology};
 
 /// How much longer than its store a window changelog keeps records: Kafka Streams'
@@ -100,6 +101,8 @@ pub(crate) struct TopicPlan {
     pub(crate) readers: BTreeMap<String, usize>,
     /// The topics to create.
     pub(crate) internal: Vec<InternalTopic>,
+    /// Whether the task of partition 0 reads all partitions.
+    pub(crate) has_one_task: bool,
 }
 
 /// Returns the user's topics that `topology` reads.
@@ -122,8 +125,12 @@ pub(crate) fn plan(
     if !missing.is_empty() {
         return Err(StartError::MissingTopics { topics: missing });
     }
-    let mut planned =
-        TopicPlan { source_partitions: BTreeMap::new(), readers: BTreeMap::new(), internal: Vec::new() };
+    let mut planned = TopicPlan {
+        source_partitions: BTreeMap::new(),
+        readers: BTreeMap::new(),
+        internal: Vec::new(),
+        has_one_task: topology.epochs().is_some(),
+    };
     for (number, sub_topology) in tasks_of(topology) {
         for topic in sub_topology.sources.iter().flat_map(|source| topics_of(topology, *source)) {
             let name = topic.resolve(application_id);
@@ -243,7 +250,15 @@ impl TopicPlan {
     /// Returns the number of tasks of a sub-topology: the highest partition count of its source topics.
     pub(crate) fn tasks_of(&self, sub_topology: usize) -> i32 {
         let topics = self.readers.iter().filter(|(_, reader)| **reader == sub_topology);
-        topics.filter_map(|(topic, _)| self.source_partitions.get(topic)).copied().max().unwrap_or(0)
+        let widest =
+            topics.filter_map(|(topic, _)| self.source_partitions.get(topic)).copied().max().unwrap_or(0);
+        if self.has_one_task { widest.min(1) } else { widest }
+    }
+
+    /// Returns the task that reads a partition, or `None` if no source has its topic.
+    pub(crate) fn task_of(&self, partition: &TopicPartition) -> Option<TaskId> {
+        let sub_topology = *self.readers.get(&*partition.topic)?;
+        Some(TaskId { sub_topology, partition: if self.has_one_task { 0 } else { partition.partition } })
     }
 }
 

@@ -85,7 +85,11 @@ impl SourceTopics {
         // Skip repartition topics, whose partition counts derive from the other topics.
         let own = plan.repartition_topics();
         for (topic, partitions) in plan.source_partitions.iter().filter(|(topic, _)| !own.contains(*topic)) {
-            let tasks = plan.readers.get(topic).and_then(|reader| self.fixed_tasks.get(reader));
+            let tasks = match plan.readers.get(topic) {
+                // Its processors know the partitions from the start.
+                Some(_) if plan.has_one_task => self.planned.get(topic),
+                reader => reader.and_then(|reader| self.fixed_tasks.get(reader)),
+            };
             if let Some(tasks) = tasks
                 && partitions > tasks
             {
@@ -114,8 +118,14 @@ impl SourceTopics {
         self.named.get(topic).copied().unwrap_or(0)
     }
 
-    /// Returns the partitions that a task must read: those that its joined topics had at startup.
-    pub(crate) fn inputs_of(&self, task: TaskId) -> impl Iterator<Item = TopicPartition> {
+    /// Returns the partitions that a task must read: those that its joined topics had at startup. In epochs, it reads all.
+    pub(crate) fn inputs_of(&self, task: TaskId) -> Vec<TopicPartition> {
+        if self.topology.epochs().is_some() {
+            let partitions = |(topic, count): (&String, &i32)| {
+                Vec::from_iter((0..*count).map(|number| TopicPartition::new(topic.as_str(), number)))
+            };
+            return self.planned.iter().flat_map(partitions).collect();
+        }
         let sources = &self.topology.sub_topologies()[task.sub_topology].sources;
         let is_joined =
             |source: &&usize| self.topology.copartitioned().iter().any(|group| group.contains(source));
@@ -125,6 +135,7 @@ impl SourceTopics {
             .map(|topic| topic.resolve(&self.application_id))
             .filter(move |topic| self.planned.get(topic).is_some_and(|count| task.partition < *count))
             .map(move |topic| TopicPartition::new(topic.as_str(), task.partition))
+            .collect()
     }
 
     /// Returns whether any source subscribes by pattern.
@@ -167,10 +178,9 @@ impl SourceTopics {
         };
         let sub_topology =
             self.topology.sub_topologies().iter().position(|part| part.sources.contains(&source));
-        let reader = |sub_topology| PartitionReader {
-            task: TaskId { sub_topology, partition: partition.partition },
-            source,
-        };
+        let number = if self.topology.epochs().is_some() { 0 } else { partition.partition };
+        let reader =
+            |sub_topology| PartitionReader { task: TaskId { sub_topology, partition: number }, source };
         Ok(sub_topology.map(reader))
     }
 }

@@ -1,8 +1,9 @@
 //! Read-only access to the committed state of a key-value store.
 
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
-use super::{StateError, StoreEntry, StoreReader, StoreScan};
+use super::{StateError, StoreEntry, StoreReader, StoreScan, StoreSnapshot};
 use crate::record::Data;
 use crate::state::key_value_store::end_of_prefix;
 
@@ -31,6 +32,12 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
         Self(self.0.with_partition(partition))
     }
 
+    /// Reads a snapshot from [`Application::snapshot`](crate::Application::snapshot) in place of the last commit.
+    #[must_use]
+    pub fn at(self, snapshot: Arc<StoreSnapshot>) -> Self {
+        Self(StoreReader { snapshot: Some(snapshot), ..self.0 })
+    }
+
     /// Returns the value of `key`, if it is in a partition that is open here.
     ///
     /// # Errors
@@ -40,7 +47,10 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
         let mut found = None;
         self.0.state.each(&self.0.name, self.0.partition, self.0.with_stale_stores, |_, store| {
             if let (Some(bytes), None) = (&bytes, &found) {
-                found = store.backend.get(store.index, bytes)?;
+                found = match self.0.snapshot_view()? {
+                    Some(view) => view.get(bytes)?,
+                    None => store.backend.get(store.index, bytes)?,
+                };
             }
             Ok(ControlFlow::Continue(()))
         })?;
@@ -89,6 +99,35 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
     pub fn scan(&self, min: &[u8], end: Option<&[u8]>) -> Result<StoreScan<StoreEntry<K, V>>, StateError> {
         let reader = self.0.clone();
         StoreScan::new(&self.0, min, end, move |_, key, stored| reader.entry(key, stored).map(Some))
+    }
+
+    /// Returns the first `limit` entries whose serialized keys are in `min..end`, or the last ones in descending order.
+    ///
+    /// # Errors
+    /// [`StateError`] if the reader is not [at](Self::at) a snapshot of an open store, or the store cannot be read.
+    pub fn page(
+        &self,
+        min: &[u8],
+        end: &[u8],
+        is_reversed: bool,
+        limit: usize,
+    ) -> Result<Vec<StoreEntry<K, V>>, StateError> {
+        let mut entries = Vec::new();
+        self.0.state.each(&self.0.name, self.0.partition, self.0.with_stale_stores, |_, _| {
+            let view =
+                self.0.snapshot_view()?.ok_or_else(|| StateError::NotOpen { store: self.0.name.clone() })?;
+            let visit = &mut |key: &[u8], stored: &[u8]| {
+                entries.push(self.0.entry(key, stored));
+                if entries.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            };
+            match is_reversed {
+                _ if limit == 0 || min >= end => {}
+                true => view.scan_back(min, end, visit)?,
+                false => view.scan(min, Some(end), visit)?,
+            }
+            Ok(ControlFlow::Break(()))
+        })?;
+        entries.into_iter().collect()
     }
 
     fn between(

@@ -11,10 +11,10 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 
 use super::StateError;
-use super::backend::{Expiry, Properties, StateBackend};
+use super::backend::{Expiry, Properties, StateBackend, StateView};
 use super::entries::read_stored;
 use super::row::{RowFormat, RowTime};
 use super::store::StoreSerdes;
@@ -25,12 +25,14 @@ use crate::windows::Windowed;
 mod key_value;
 mod scan;
 mod sessions;
+mod snapshots;
 mod versions;
 mod windows;
 
 pub use key_value::ReadOnlyKeyValueStore;
 pub use scan::StoreScan;
 pub use sessions::ReadOnlySessionStore;
+pub use snapshots::{EpochStatus, StoreSnapshot};
 pub use versions::ReadOnlyVersionedStore;
 pub use windows::ReadOnlyWindowStore;
 
@@ -114,6 +116,7 @@ impl Drop for PublishedStaleStores {
 #[derive(Default)]
 pub(crate) struct PublishedState {
     stores: RwLock<BTreeMap<(String, i32), PublishedStore>>,
+    cuts: Mutex<snapshots::PublishedCuts>,
 }
 
 impl PublishedState {
@@ -299,20 +302,29 @@ pub(crate) struct StoreReader<K, V> {
     partition: Option<i32>,
     /// Whether standby and restoring partitions are read too.
     with_stale_stores: bool,
+    /// The state that lookups and scans read in place of the last commit.
+    snapshot: Option<Arc<StoreSnapshot>>,
 }
 
 impl<K, V> Clone for StoreReader<K, V> {
     fn clone(&self) -> Self {
         let name = self.name.clone();
         let state = Arc::clone(&self.state);
-        Self { name, state, serdes: self.serdes.clone(), ..*self }
+        Self { name, state, serdes: self.serdes.clone(), snapshot: self.snapshot.clone(), ..*self }
     }
 }
 
 impl<K: Data, V: Data> StoreReader<K, V> {
     /// Creates a reader of the active partitions of the store `name`.
     pub(crate) fn new(name: &str, state: Arc<PublishedState>, serdes: StoreSerdes<K, V>) -> Self {
-        Self { name: name.to_owned(), state, serdes, partition: None, with_stale_stores: false }
+        Self {
+            name: name.to_owned(),
+            state,
+            serdes,
+            partition: None,
+            with_stale_stores: false,
+            snapshot: None,
+        }
     }
 
     fn with_partition(self, partition: i32) -> Self {
@@ -321,6 +333,12 @@ impl<K: Data, V: Data> StoreReader<K, V> {
 
     fn with_stale_stores(self) -> Self {
         Self { with_stale_stores: true, ..self }
+    }
+
+    /// Returns the snapshot that the reader is restricted to, if there is one. The caller must hold the lock of the stores.
+    fn snapshot_view(&self) -> Result<Option<Arc<dyn StateView>>, StateError> {
+        let closed = || StateError::NotOpen { store: self.name.clone() };
+        self.snapshot.as_ref().map(|snapshot| snapshot.view().ok_or_else(closed)).transpose()
     }
 
     fn serde_error(&self, source: SerdeError) -> StateError {
@@ -428,7 +446,8 @@ impl<K: Data, V: Data> StoreReader<K, V> {
                 return Ok(ControlFlow::Break(()));
             }
             let mut failure = None;
-            store.backend.scan(store.index, min, end, &mut |key, stored| {
+            let view = self.snapshot_view()?;
+            let mut visit = |key: &[u8], stored: &[u8]| {
                 match read(store, key, stored) {
                     Ok(entry) => entries.extend(entry),
                     Err(error) => failure = Some(error),
@@ -438,7 +457,11 @@ impl<K: Data, V: Data> StoreReader<K, V> {
                 } else {
                     ControlFlow::Continue(())
                 }
-            })?;
+            };
+            match view {
+                Some(view) => view.scan(min, end, &mut visit)?,
+                None => store.backend.scan(store.index, min, end, &mut visit)?,
+            }
             failure.map_or(Ok(ControlFlow::Continue(())), Err)
         })?;
         Ok(entries)

@@ -19,13 +19,13 @@ const PORTION: usize = 1_024;
 pub(crate) struct ScanSnapshots(Mutex<Vec<Arc<dyn StateView>>>);
 
 impl ScanSnapshots {
-    fn hold(&self, view: Arc<dyn StateView>) -> Weak<dyn StateView> {
+    pub(super) fn hold(&self, view: Arc<dyn StateView>) -> Weak<dyn StateView> {
         let held = Arc::downgrade(&view);
         self.0.lock().push(view);
         held
     }
 
-    fn release(&self, view: &Weak<dyn StateView>) {
+    pub(super) fn release(&self, view: &Weak<dyn StateView>) {
         self.0.lock().retain(|held| !std::ptr::addr_eq(Arc::as_ptr(held), view.as_ptr()));
     }
 }
@@ -58,7 +58,11 @@ impl<E> StoreScan<E> {
     ) -> Result<Self, StateError> {
         let mut partitions = VecDeque::new();
         reader.state.each(&reader.name, reader.partition, reader.with_stale_stores, |partition, store| {
-            let view = store.backend.view(store.index, min, end);
+            // The scan releases its own reference to a shared snapshot.
+            let view = match reader.snapshot_view()? {
+                Some(shared) => Arc::new(shared),
+                None => store.backend.view(store.index, min, end),
+            };
             partitions.push_back((partition, store.views.hold(view)));
             Ok(ControlFlow::Continue(()))
         })?;

@@ -32,11 +32,34 @@ impl RocksDbView {
 }
 
 impl StateView for RocksDbView {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateError> {
+        let family = self.snapshot.borrow_owner().cf_handle(family_name(&self.store));
+        let family = family.expect("open created a family for every store");
+        self.snapshot.borrow_dependent().get_cf(family, key).map_err(|source| {
+            noted(self.snapshot.borrow_owner(), StateError::rocksdb("read", self.store.to_string(), source))
+        })
+    }
+
     fn scan(&self, min: &[u8], end: Option<&[u8]>, visit: Visit<'_>) -> Result<(), StateError> {
         let family = self.snapshot.borrow_owner().cf_handle(family_name(&self.store));
         let family = family.expect("open created a family for every store");
         let entries = self.snapshot.borrow_dependent().raw_iterator_cf_opt(family, range_options(end));
         visit_entries(entries, min, visit).map_err(|source| {
+            noted(self.snapshot.borrow_owner(), StateError::rocksdb("scan", self.store.to_string(), source))
+        })
+    }
+
+    fn scan_back(&self, min: &[u8], end: &[u8], visit: Visit<'_>) -> Result<(), StateError> {
+        let family = self.snapshot.borrow_owner().cf_handle(family_name(&self.store));
+        let family = family.expect("open created a family for every store");
+        let mut options = range_options(Some(end));
+        options.set_iterate_lower_bound(min);
+        let mut entries = self.snapshot.borrow_dependent().raw_iterator_cf_opt(family, options);
+        entries.seek_to_last();
+        while entries.item().is_some_and(|(key, value)| visit(key, value).is_continue()) {
+            entries.prev();
+        }
+        entries.status().map_err(|source| {
             noted(self.snapshot.borrow_owner(), StateError::rocksdb("scan", self.store.to_string(), source))
         })
     }

@@ -80,14 +80,21 @@ impl ThreadTasks {
         if has_changes && !self.sender.is_transactional() {
             self.sender.confirm()?;
         }
+        let mut cut = None;
         for (id, task, commit) in unsent {
+            cut = self.epochs.as_ref().map(|progress| progress.commit_cut(task, consumer));
             let last_changes =
                 self.sender.send_changes(&self.changelog_topics, id.partition, commit.changelog())?;
             let frontiers = self.scheduler.alignment.publish(*id, task, consumer, self.context.clock.now());
-            for (topic, offset, time_ms) in task.offsets() {
-                let partition = TopicPartition::new(topic, id.partition);
-                let metadata = partition_time::encode(time_ms, frontiers.get(&partition).copied());
-                offsets.insert(partition, OffsetAndMetadata { metadata, ..OffsetAndMetadata::new(offset) });
+            for (partition, offset, time_ms) in task.offsets() {
+                let metadata = match &cut {
+                    Some(cut) if cut.is_settled => partition_time::encode_cut(time_ms),
+                    _ => partition_time::encode(time_ms, frontiers.get(partition).copied()),
+                };
+                offsets.insert(
+                    partition.clone(),
+                    OffsetAndMetadata { metadata, ..OffsetAndMetadata::new(offset) },
+                );
             }
             prepared.push(SentTask { id: *id, commit, last_changes });
         }
@@ -102,7 +109,7 @@ impl ThreadTasks {
         offsets.extend(start_offsets);
         let next: Vec<_> = offsets.iter().map(|(partition, next)| (partition.clone(), next.offset)).collect();
         let backup = self.backup_of(&offsets, &prepared, starts_tasks, consumer)?;
-        let offsets_are_committed = self.sender.commit(consumer, offsets, backup)?;
+        let offsets_are_committed = self.sender.commit(consumer, offsets, backup, cut.as_ref())?;
         if offsets_are_committed {
             self.committed.extend(next);
         }
@@ -121,6 +128,12 @@ impl ThreadTasks {
                 if !offsets_are_committed {
                     task.require_commit();
                 }
+            }
+        }
+        if let Some((cut, progress)) = cut.zip(self.epochs.as_mut()) {
+            progress.note_commit(&cut);
+            if cut.is_settled {
+                self.publish_cut(cut.cut, consumer, true);
             }
         }
         if offsets_are_committed {

@@ -1,6 +1,7 @@
 //! Opens, restores, feeds, commits and closes the tasks of one stream thread.
 
 mod commit;
+mod epochs;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use super::shared_context::SharedTaskContext;
 use crate::operator::task_metrics::TaskMetrics;
 use crate::runtime::alignment::Alignment;
 use crate::runtime::config::StreamsConfig;
+use crate::runtime::epochs::EpochProgress;
 use crate::runtime::errors::failed_tasks::FailedTasks;
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::restore::pending_tasks::PendingTasks;
@@ -44,6 +46,9 @@ pub(super) struct ThreadTasks {
     assigned: AssignedPartitions,
     pending: PendingTasks,
     running: BTreeMap<TaskId, Task>,
+    /// Present while the task of a topology that runs in epochs has its partitions.
+    epochs: Option<EpochProgress>,
+    admin: BlockingAdmin,
     failed_tasks: FailedTasks,
     changelog_topics: Vec<Arc<str>>,
     pub(super) backup: Option<OffsetBackup>,
@@ -74,7 +79,7 @@ impl ThreadTasks {
         admin: BlockingAdmin,
         config: &StreamsConfig,
     ) -> Result<Self, ConfigError> {
-        let alignment = Alignment::new(context.alignment.clone(), admin);
+        let alignment = Alignment::new(context.alignment.clone(), admin.clone());
         let topic =
             |store: &crate::topology::StoreSpec| store.changelog_topic(&context.application_id).into();
         let changelog_topics = context.topology.stores().iter().map(topic).collect();
@@ -91,6 +96,8 @@ impl ThreadTasks {
             context,
             sender,
             running: BTreeMap::new(),
+            epochs: None,
+            admin,
             changelog_topics,
             backup: None,
             flow: FetchFlow::new(config.buffered_records),
@@ -192,8 +199,11 @@ impl ThreadTasks {
             self.backup.iter_mut().for_each(|backup| backup.revoke(partition));
             let reader = self.assigned.task_of(partition).and_then(|task| self.running.get_mut(&task));
             if let Some(task) = reader {
-                task.remove_topic(&partition.topic);
+                task.remove_partition(partition);
             }
+        }
+        if !partitions.is_empty() {
+            self.end_epochs();
         }
         let tasks = self.assigned.remove(partitions);
         for task in &tasks {
@@ -257,7 +267,7 @@ impl ThreadTasks {
             let mut task =
                 Task::new(&self.context.topology, id, &options, state).map_err(ThreadError::Task)?;
             // Topics that are merged may have different numbers of partitions.
-            task.retain_topics(|topic| self.assigned.contains(&TopicPartition::new(topic, id.partition)));
+            task.retain_partitions(|partition| self.assigned.contains(partition));
             task.publish(&self.context.published);
             task.note_current();
             task.save().map_err(ThreadError::Task)?;
@@ -267,6 +277,9 @@ impl ThreadTasks {
         let partitions = self.assigned.begin(&mut self.running, consumer, &self.context)?;
         if is_transactional {
             note_positions(&mut self.committed, consumer, &partitions)?;
+        }
+        if self.epochs.is_none() {
+            self.begin_epochs(consumer)?;
         }
         Ok(partitions)
     }
@@ -310,7 +323,7 @@ impl ThreadTasks {
             self.context.clock.now().monotonic,
         );
         let records = records_of(batch)?;
-        task.push(batch.topic(), &records, batch.next_offset()).map_err(ThreadError::Task)
+        task.push_partition(batch.topic_partition(), &records, batch.next_offset()).map_err(ThreadError::Task)
     }
 
     /// See [`Scheduler::process`]. Commits early if aligned tasks wait for it.
@@ -327,6 +340,7 @@ impl ThreadTasks {
             self.commit(consumer)?;
             self.scheduler.alignment.checkpoint(&self.running, consumer, self.context.clock.now())?;
         }
+        self.set_epoch_limits(consumer)?;
         self.scheduler.process(&mut self.running, &mut self.sender, consumer, time_left)
     }
 
@@ -340,11 +354,8 @@ impl ThreadTasks {
     /// # Errors
     /// [`ThreadError::Consumer`] if a consumer operation fails.
     pub(super) fn regulate(&mut self, consumer: &BlockingConsumer) -> Result<(), ThreadError> {
-        let queued = self.running.iter().flat_map(|(id, task)| {
-            let partition =
-                |topic: &Arc<str>| TopicPartition { topic: Arc::clone(topic), partition: id.partition };
-            task.queued().map(move |(topic, count)| (partition(topic), count))
-        });
+        let queued =
+            self.running.values().flat_map(Task::queued).map(|(partition, count)| (partition.clone(), count));
         self.flow.regulate(consumer, queued)
     }
 
@@ -354,8 +365,8 @@ impl ThreadTasks {
     /// [`ThreadError`] if a task fails or a record cannot be sent.
     pub(crate) fn advance_wall_clock(&mut self, consumer: &BlockingConsumer) -> Result<(), ThreadError> {
         let wall_ms = self.context.clock.now().wall_ms;
-        for (id, task) in &mut self.running {
-            task.note_lag(wall_ms, |topic| consumer.lag(&TopicPartition::new(topic, id.partition)));
+        for task in self.running.values_mut() {
+            task.note_lag(wall_ms, |partition| consumer.lag(partition));
             task.advance_wall_clock(wall_ms).map_err(ThreadError::Task)?;
             self.sender.send_all(task.take_output())?;
         }
@@ -421,6 +432,7 @@ impl ThreadTasks {
             self.undone = 0;
         }
         self.scheduler.alignment.forget_published();
+        self.end_epochs();
         let running = std::mem::take(&mut self.running);
         // Withdraw before anything can fail: a database that queries still hold cannot be reopened.
         running.values().for_each(|task| task.withdraw(&self.context.published));
@@ -447,6 +459,7 @@ impl ThreadTasks {
     /// # Errors
     /// [`ThreadError`] if the commit fails; the tasks are closed regardless.
     pub(crate) fn close(&mut self, committed: Result<(), ThreadError>) -> Result<(), ThreadError> {
+        self.end_epochs();
         let tasks = std::mem::take(&mut self.running);
         tasks.values().for_each(|task| self.closed_metrics.add(task.metrics()));
         let closed = self.end(tasks.into_values(), committed);
@@ -472,6 +485,7 @@ impl ThreadTasks {
     /// Drops everything without a commit, after an error.
     pub(crate) fn discard(&mut self) {
         self.sender.abandon();
+        self.end_epochs();
         for (_, task) in std::mem::take(&mut self.running) {
             self.closed_metrics.add(task.metrics());
             task.discard(&self.context.published);

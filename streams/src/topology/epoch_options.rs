@@ -1,0 +1,35 @@
+//! The settings of a topology that runs in epochs.
+
+use std::sync::Arc;
+
+use tidemill_cuts::CutFollower;
+
+/// How a topology runs in epochs; see [`Topology::in_epochs`](crate::Topology::in_epochs).
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct EpochOptions {
+    /// Reads the cuts of the input topics.
+    pub follower: Arc<CutFollower>,
+    /// The key-value store of which [`Application::snapshot`](crate::Application::snapshot) returns snapshots.
+    pub store: Option<String>,
+    /// What the application writes to its own cut topic.
+    pub output: EpochOutput,
+}
+
+/// The cuts that an application publishes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct EpochOutput {
+    /// The topic that the topology writes.
+    pub topic: Option<Arc<str>>,
+    /// A topic that it will write after a later start. Once no other publisher lists that topic, its readers wait until then.
+    pub announced_topic: Option<Arc<str>>,
+}
+
+impl EpochOptions {
+    /// Creates options without snapshots and without output.
+    #[must_use]
+    pub fn new(follower: Arc<CutFollower>) -> Self {
+        Self { follower, store: None, output: EpochOutput::default() }
+    }
+}
