@@ -251,6 +251,12 @@ impl WorkerConfig {
         ProducerConfig::from_properties(&properties)
     }
 
+    /// Returns whether the worker or the connector has chosen the `compression.type` of the connector's producer.
+    pub(crate) fn sets_compression(&self, connector: &Config) -> bool {
+        self.of_client(&keys::PRODUCER, "producer.", connector)
+            .is_ok_and(|given| given.contains_key("compression.type"))
+    }
+
     /// Returns a consumer configuration with the connector's `consumer.override.` keys applied. Auto-commit
     /// is off, and `auto.offset.reset` defaults to `earliest`. `isolation.level` defaults to `read_committed`,
     /// unlike in Kafka Connect, because a sink cannot retract the records of an aborted transaction.

@@ -41,6 +41,37 @@ pub trait TableSource: Send {
 
     /// Returns whether the offsets of the last poll should be committed without waiting for the flush interval.
     fn wants_commit(&mut self) -> bool;
+
+    /// Returns whether the task reports its [boundaries](Self::boundary), which the worker then publishes as cuts.
+    fn has_boundaries(&self) -> bool {
+        false
+    }
+
+    /// Returns the committed state of the database that the records so far amount to, if they amount to one. A state must not
+    /// be older than a record that an earlier run of the task may have sent.
+    fn boundary(&self) -> Option<SourceBoundary> {
+        None
+    }
+}
+
+/// A point between two transactions of a database.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SourceBoundary {
+    /// The position in the database's log, such as an LSN.
+    pub position: u64,
+    /// The latest time at which the state is known to have been current, in epoch milliseconds.
+    pub time_ms: i64,
+    /// The topics that do not hold the state of their tables, for example during a repair.
+    pub unsettled_topics: Vec<String>,
+}
+
+impl SourceBoundary {
+    /// Describes a boundary at which all topics are settled.
+    #[must_use]
+    pub fn new(position: u64, time_ms: i64) -> Self {
+        Self { position, time_ms, unsettled_topics: Vec::new() }
+    }
 }
 
 /// The header of a keyless change. Its values ascend in the order of the changes, so that the worker can drop those

@@ -29,8 +29,8 @@ pub use calendar::{CalendarTime, Moment, date_of_days, days_of_date};
 pub use capture::{
     AS_TEXT_PARAMETER, CHANGE_POSITION_HEADER, COLUMN_NUMBER_PARAMETER, COMPOSITE_PARAMETER,
     DELETES_FOLLOW_HEADER, DROPPED_TABLE_HEADER, DeleteRecords, ENUM_LABELS_PARAMETER, ENUM_PARAMETER,
-    GENERATED_PARAMETER, KEY_GAINED_HEADER, RepairEvent, RepairStep, TYPE_PARAMETER, TableSource, TableTopic,
-    UNIQUE_PARAMETER,
+    GENERATED_PARAMETER, KEY_GAINED_HEADER, RepairEvent, RepairStep, SourceBoundary, TYPE_PARAMETER,
+    TableSource, TableTopic, UNIQUE_PARAMETER,
 };
 pub use config::{Config, ConfigKey, ConfigProblem, ConfigType, DefaultValue, Importance, Settings};
 pub use connector::{BoxFuture, Connector, ConnectorError, Gauges, Task, TaskContext};

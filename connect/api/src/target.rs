@@ -166,6 +166,17 @@ pub trait SinkTarget: Send {
         false
     }
 
+    /// Returns whether the task supports [`begin_group`](Self::begin_group), and is configured to use it.
+    fn can_group(&self) -> bool {
+        false
+    }
+
+    /// Makes the records until the next flush visible together. If the task stops before that flush, it discards them. The
+    /// worker thus makes the commits of a sink match the transactions of its source.
+    fn begin_group(&mut self) -> BoxFuture<'_, Result<(), ConnectorError>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
     /// Returns whether the last call of [`store_offset`](Self::store_offset) that the target system knows of was made
     /// before the [epoch](TopicBinding::epoch) that began at `epoch_ms`.
     fn has_earlier_epoch<'a>(

@@ -77,6 +77,8 @@ pub(super) enum TaskError {
         TableCleanup::KeepAll.command(.topic)
     )]
     Compacted { topic: String, source: Box<AdminError> },
+    #[error("cannot write the cuts of the source to topic {topic}: {source}")]
+    Cuts { topic: String, source: Box<dyn Error + Send + Sync>, is_retriable: bool },
     #[error("the connector panicked: {message}")]
     Panicked { message: String },
     #[error("the connector did not return from {method} within {limit:?} (tidemill.task.call.timeout.ms)")]
@@ -112,6 +114,7 @@ impl TaskError {
                 is_temporary(error) || (ends_transaction(error) && !error.code().is_some_and(rejects_record))
             }
             Self::Send { source, .. } => is_temporary(source),
+            Self::Cuts { is_retriable, .. } => *is_retriable,
             Self::Delivery(error) => is_temporary(error) || ends_transaction(error),
             Self::Poll(error) => is_temporary(error),
             Self::Seek(error) => is_temporary(error),

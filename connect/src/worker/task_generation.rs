@@ -71,6 +71,6 @@ impl TaskGenerator {
     }
 }
 
-fn max_tasks(config: &Config) -> usize {
+pub(super) fn max_tasks(config: &Config) -> usize {
     config.get("tasks.max").and_then(|value| value.trim().parse().ok()).unwrap_or(1)
 }

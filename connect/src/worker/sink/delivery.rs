@@ -6,9 +6,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tidemill_client::{BlockingConsumer, ConsumedBatch, OffsetAndMetadata, TopicPartition};
+use tidemill_client::{BlockingConsumer, OffsetAndMetadata, TopicPartition};
 use tidemill_connect_api::{Record, SafeOffsets, SinkTask, TargetKind, TopicPartition as SinkPartition};
+use tidemill_cuts::CUT_METADATA;
 
+use super::held_batches::BatchPart;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 use crate::worker::task_thread::ConnectorCalls;
@@ -20,11 +22,22 @@ pub(super) struct SinkDelivery {
     pub(super) calls: Arc<ConnectorCalls>,
     /// For each partition with records put since the last flush, the offset after the last of them.
     next: BTreeMap<TopicPartition, i64>,
+    /// Whether the task has a group of records that must not be flushed yet.
+    has_open_group: bool,
+    /// Whether the next flush is at a cut.
+    is_at_cut: bool,
 }
 
 impl SinkDelivery {
     pub(super) fn new(job: &TaskJob, task: Box<dyn SinkTask>, calls: &Arc<ConnectorCalls>) -> Self {
-        Self { job: job.clone(), task, calls: Arc::clone(calls), next: BTreeMap::new() }
+        Self {
+            job: job.clone(),
+            task,
+            calls: Arc::clone(calls),
+            next: BTreeMap::new(),
+            has_open_group: false,
+            is_at_cut: false,
+        }
     }
 
     /// Returns how the task writes the records of a topic.
@@ -32,7 +45,50 @@ impl SinkDelivery {
         self.task.target().map_or(TargetKind::Stream, |target| target.kind(topic))
     }
 
-    pub(super) fn put(&mut self, batch: &ConsumedBatch, records: Vec<Record>) -> Result<(), TaskError> {
+    /// Makes the next records one transaction, until [`end_group`](Self::end_group).
+    pub(super) fn begin_group(&mut self) -> Result<(), TaskError> {
+        if !self.has_open_group
+            && let Some(target) = self.task.target()
+        {
+            self.has_open_group = true;
+            self.calls.call("begin_group", target.begin_group())?;
+        }
+        Ok(())
+    }
+
+    /// Allows flushes again, and flushes a group. If the task has reached its first cut or left its last one, that is stored
+    /// with the offsets of all its partitions.
+    pub(super) fn end_group(
+        &mut self,
+        is_at_cut: bool,
+        consumer: &BlockingConsumer,
+    ) -> Result<(), TaskError> {
+        let had_group = std::mem::take(&mut self.has_open_group);
+        let has_changed = std::mem::replace(&mut self.is_at_cut, is_at_cut) != is_at_cut;
+        if had_group || has_changed {
+            self.flush(consumer)?;
+        }
+        if !has_changed {
+            return Ok(());
+        }
+        let mut committed = consumer.committed(&consumer.assignment()).map_err(TaskError::Seek)?;
+        committed.retain(|_, next| next.metadata != self.metadata());
+        if committed.is_empty() {
+            return Ok(());
+        }
+        let offsets = committed.into_iter().map(|(partition, next)| (partition, next.offset)).collect();
+        self.commit(consumer, offsets, self.metadata())
+    }
+
+    fn metadata(&self) -> &'static str {
+        if self.is_at_cut { CUT_METADATA } else { "" }
+    }
+
+    pub(super) fn has_open_group(&self) -> bool {
+        self.has_open_group
+    }
+
+    pub(super) fn put(&mut self, part: &BatchPart, records: Vec<Record>) -> Result<(), TaskError> {
         let clock = &self.job.shared.clock;
         let written = records.len() as u64;
         let began = clock.now().monotonic;
@@ -40,20 +96,21 @@ impl SinkDelivery {
             self.calls.call("put", self.task.put(records))?;
         }
         let time = clock.now().monotonic.saturating_sub(began);
+        let read = part.record_count();
         self.job.metrics.count(|counts| {
-            counts.read += batch.len() as u64;
+            counts.read += read as u64;
             counts.written += written;
             counts.active += written;
-            counts.batch_size.add(batch.len() as f64);
+            counts.batch_size.add(read as f64);
             counts.batch_time_ms.add_time(time);
         });
-        self.next.insert(batch.topic_partition().clone(), batch.next_offset());
+        self.next.insert(part.batch.topic_partition().clone(), part.offsets.end);
         Ok(())
     }
 
     /// Flushes the sink and commits the offsets that it reports as durable.
     pub(super) fn flush(&mut self, consumer: &BlockingConsumer) -> Result<(), TaskError> {
-        if self.next.is_empty() || self.calls.is_abandoned() {
+        if self.next.is_empty() || self.has_open_group || self.calls.is_abandoned() {
             return Ok(());
         }
         let offsets = match self.calls.call("flush", self.task.flush())? {
@@ -62,7 +119,7 @@ impl SinkDelivery {
                 offsets.into_iter().map(|(partition, offset)| (of_client(partition), offset)).collect()
             }
         };
-        let committed = self.commit(consumer, offsets);
+        let committed = self.commit(consumer, offsets, self.metadata());
         self.job.metrics.count(|counts| counts.active = 0);
         committed
     }
@@ -90,13 +147,15 @@ impl SinkDelivery {
         &self,
         consumer: &BlockingConsumer,
         offsets: BTreeMap<TopicPartition, i64>,
+        metadata: &str,
     ) -> Result<(), TaskError> {
         // The task may have been abandoned during the call that produced the offsets.
         if self.calls.is_abandoned() {
             return Ok(());
         }
-        let offsets =
-            offsets.into_iter().map(|(partition, offset)| (partition, OffsetAndMetadata::new(offset)));
+        let entry =
+            |offset| OffsetAndMetadata { metadata: metadata.to_owned(), ..OffsetAndMetadata::new(offset) };
+        let offsets = offsets.into_iter().map(|(partition, offset)| (partition, entry(offset)));
         let began = self.job.shared.clock.now().monotonic;
         let committed = consumer.commit_sync(Some(offsets.collect())).map_err(TaskError::Commit);
         let time = self.job.shared.clock.now().monotonic.saturating_sub(began);
@@ -118,7 +177,7 @@ impl SinkDelivery {
         if let Some(target) = self.task.target() {
             self.calls.call("store_offset", target.store_offset(&of_sink(partition), offset))?;
         }
-        self.commit(consumer, BTreeMap::from([(partition.clone(), offset)]))
+        self.commit(consumer, BTreeMap::from([(partition.clone(), offset)]), "")
     }
 
     /// Tells the task how far it has read a partition. Returns why its target lacks a record, if it does.

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use tidemill_client::ConsumedBatch;
 use tidemill_client::retention::LogInspector;
 use tidemill_connect_api::{Config, Record, TopicPartition};
 
+use super::held_batches::BatchPart;
 use crate::transforms::{full_match_regex, names};
 use crate::worker::conversion::RecordConversion;
 use crate::worker::dead_letters::RawRecord;
@@ -28,11 +28,16 @@ impl SinkInput {
 
     /// Converts the records of a batch. A bad record is skipped or fails the task, depending on the error
     /// policy.
-    pub(super) fn read(&mut self, batch: &ConsumedBatch) -> Result<Vec<Record>, TaskError> {
+    pub(super) fn read(&mut self, part: &BatchPart) -> Result<Vec<Record>, TaskError> {
+        let batch = &part.batch;
         let partition = TopicPartition { topic: Arc::clone(batch.topic()), partition: batch.partition() };
         let mut records = Vec::with_capacity(batch.len());
         for record in batch.records() {
-            let raw = RawRecord::new(&partition, record.map_err(TaskError::Batch)?);
+            let record = record.map_err(TaskError::Batch)?;
+            if !part.offsets.contains(&record.offset) {
+                continue;
+            }
+            let raw = RawRecord::new(&partition, record);
             match self.conversion.read(&raw) {
                 Ok(converted) => records.extend(converted),
                 Err((stage, error)) => {

@@ -5,12 +5,15 @@
 //! `partition` decides from where each partition is read, by the `rules` for lost records. `isolation` stops
 //! the topics whose targets fail, and `cleanup` ends a repair after a `rewind` or `key_changes`. `new_topics`,
 //! `earlier_rows`, `progress`, `row_settings`, `stale_rows` and `stored_positions` are parts of `positions`.
+//! `cuts` makes the commits of a sink match the transactions of its source, with `held_batches`.
 
 mod checkpoint;
 mod cleanup;
+mod cuts;
 mod delivery;
 mod earlier_rows;
 mod errant;
+mod held_batches;
 mod input;
 mod isolation;
 mod key_changes;

@@ -129,6 +129,13 @@ impl SinkPositions {
         }
     }
 
+    /// Returns the partitions of the topics whose assigned partitions are all being read.
+    pub(super) fn readable(&self) -> Vec<TopicPartition> {
+        let waiting = self.assigned.iter().filter(|(_, assigned)| assigned.phase != PartitionPhase::Reading);
+        let waiting: BTreeSet<&Arc<str>> = waiting.map(|(partition, _)| &partition.topic).collect();
+        self.assigned.keys().filter(|partition| !waiting.contains(&partition.topic)).cloned().collect()
+    }
+
     pub(super) fn is_check_due(&self, now: Duration) -> bool {
         now >= self.next_check
     }

@@ -3,6 +3,7 @@
 //!
 //! An assigned partition stays paused until `positions` has checked where it resumes. A revoked partition is flushed
 //! and committed before it is closed. A lost partition is closed without a commit, because it may have a new owner.
+//! If a partition goes between two cuts, the task starts again, which rolls its open transaction back.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, RandomState};
 use std::sync::{Arc, LazyLock, Weak};
@@ -13,13 +14,16 @@ use tidemill_client::{BlockingConsumer, Consumer, PollError, Polled, RebalanceLi
 use tidemill_connect_api::SinkTask;
 use tidemill_connect_api::Task;
 
+use super::cuts::SinkCuts;
 use super::delivery::SinkDelivery;
 use super::errant::ErrantReporter;
+use super::held_batches::BatchPart;
 use super::input::SinkInput;
 use super::isolation::FailedTopics;
 
 use super::positions::SinkPositions;
 use crate::worker::task_error::TaskError;
+use crate::worker::task_generation::max_tasks;
 use crate::worker::task_job::{SharedState, TaskJob};
 use crate::worker::task_thread::ConnectorCalls;
 use crate::worker::{active_topics, offsets};
@@ -39,8 +43,13 @@ pub(in crate::worker) fn run(
 ) -> Result<(), TaskError> {
     let mut failed = FailedTopics::default();
     loop {
-        let Err(error) = run_once(job, task, calls, &mut failed) else { return Ok(()) };
-        failed.isolate(job, error)?;
+        match run_once(job, task, calls, &mut failed) {
+            Ok(()) if calls.is_stopped() => return Ok(()),
+            Ok(()) => tracing::info!(
+                "restarting the task, because its partitions have changed within a transaction"
+            ),
+            Err(error) => failed.isolate(job, error)?,
+        }
         let Task::Sink(next) = job.plugin.new_task() else { return Ok(()) };
         task = next;
     }
@@ -55,12 +64,18 @@ fn run_once(
 ) -> Result<(), TaskError> {
     let mut input = SinkInput::new(job, calls)?;
     let positions = SinkPositions::new(job, failed.clone())?;
-    let sink = RunningSink { delivery: SinkDelivery::new(job, task, calls), positions, failure: None };
+    let delivery = SinkDelivery::new(job, task, calls);
+    let sink = RunningSink { delivery, positions, cuts: None, must_restart: false, failure: None };
     let sink = Arc::new(Mutex::new(sink));
     let errant = Arc::new(ErrantReporter::new(job, Arc::clone(&input.policy)));
     match calls.call_until_stopped("start", sink.lock().delivery.task.start(job.context()?, errant)) {
         Some(started) => started?,
         None => return Ok(()),
+    }
+    // Several tasks would commit independently, and their long transactions could block each other.
+    let can_group = sink.lock().delivery.task.target().is_some_and(|target| target.can_group());
+    if can_group && max_tasks(&job.connector_config) == 1 {
+        sink.lock().cuts = Some(SinkCuts::new(job)?);
     }
     let consumer = subscribed(job, Arc::new(SinkRebalanceListener(Arc::downgrade(&sink))))?;
     let copied = copy(job, calls, &consumer, &mut input, &sink);
@@ -84,39 +99,39 @@ fn copy(
     let mut flushed = clock.now().monotonic;
     let mut reported = flushed;
     while !calls.is_stopped() {
-        let timeout = if sink.lock().positions.is_empty() { UNASSIGNED_POLL } else { POLL };
+        let timeout = sink.lock().poll_timeout(clock.now().monotonic);
         let polled = consumer.poll(timeout);
-        let RunningSink { delivery, positions, failure } = &mut *sink.lock();
-        failure.take().map_or(Ok(()), Err)?;
+        let sink = &mut *sink.lock();
+        sink.failure.take().map_or(Ok(()), Err)?;
+        if sink.must_restart {
+            break;
+        }
         let polled = match polled {
             Err(PollError::OffsetOutOfRange { partition, offset }) => {
-                positions.invalidate(&partition, offset);
+                sink.positions.invalidate(&partition, offset);
+                sink.cuts.iter_mut().for_each(SinkCuts::suspend);
                 Polled::default()
             }
             polled => polled.map_err(TaskError::Poll)?,
         };
-        for batch in polled.batches() {
-            active_topics::add(job, batch.topic(), calls);
-            let of_topic =
-                |error| TaskError::OfTopic { topic: Arc::clone(batch.topic()), source: Box::new(error) };
-            let records = input.read(batch).map_err(of_topic)?;
-            positions.prepare_delivery(delivery, batch.topic_partition(), &records)?;
-            delivery.put(batch, records)?;
-        }
-        let now = clock.now().monotonic;
-        let is_check_due = positions.is_check_due(now);
         // Also flush when idle, so that the last records are committed or their errors reported.
-        if polled.is_empty() || is_check_due || now.saturating_sub(flushed) >= config.offset_flush_interval {
-            delivery.flush(consumer)?;
+        let is_flush_due = polled.is_empty();
+        sink.deliver(polled, input, consumer)?;
+        let now = clock.now().monotonic;
+        let is_check_due = sink.positions.is_check_due(now) && !sink.delivery.has_open_group();
+        if is_flush_due || is_check_due || now.saturating_sub(flushed) >= config.offset_flush_interval {
+            sink.delivery.flush(consumer)?;
             flushed = now;
         }
         if is_check_due {
-            positions.check(delivery, consumer)?;
+            sink.check_positions(consumer)?;
         }
         if is_check_due || now.saturating_sub(reported) >= REPORT_INTERVAL {
             let lag = lag(consumer);
             job.metrics.count(|counts| counts.lag = lag);
-            positions.report(delivery.task.warnings());
+            let mut warnings = sink.delivery.task.warnings();
+            warnings.extend(sink.cuts.iter().flat_map(|cuts| cuts.warnings(now)));
+            sink.positions.report(warnings);
             reported = now;
         }
     }
@@ -161,8 +176,64 @@ fn subscribed(job: &TaskJob, listener: Arc<SinkRebalanceListener>) -> Result<Blo
 struct RunningSink {
     delivery: SinkDelivery,
     positions: SinkPositions,
+    /// `None` if the commits do not follow cuts.
+    cuts: Option<SinkCuts>,
+    must_restart: bool,
     /// An error from a rebalance callback, which runs inside `poll`.
     failure: Option<TaskError>,
+}
+
+impl RunningSink {
+    fn poll_timeout(&self, now: Duration) -> Duration {
+        let timeout = if self.positions.is_empty() { UNASSIGNED_POLL } else { POLL };
+        self.cuts.as_ref().map_or(timeout, |cuts| cuts.poll_timeout(timeout, now))
+    }
+
+    /// Passes records to the connector, up to the next cut. Commits them once it has reached that cut.
+    fn deliver(
+        &mut self,
+        polled: Polled,
+        input: &mut SinkInput,
+        consumer: &BlockingConsumer,
+    ) -> Result<(), TaskError> {
+        let Self { delivery, positions, cuts, .. } = self;
+        let now = positions.job.shared.clock.now().monotonic;
+        let parts = match cuts {
+            Some(cuts) => cuts.admit(polled.into_batches(), consumer, now)?,
+            None => polled.into_batches().into_iter().map(BatchPart::whole).collect(),
+        };
+        if !parts.is_empty() && cuts.as_ref().is_some_and(SinkCuts::is_at_cut) {
+            delivery.begin_group()?;
+        }
+        for part in parts {
+            let topic = part.batch.topic();
+            active_topics::add(&positions.job, topic, &delivery.calls);
+            let of_topic = |error| TaskError::OfTopic { topic: Arc::clone(topic), source: Box::new(error) };
+            let records = input.read(&part).map_err(of_topic)?;
+            positions.prepare_delivery(delivery, part.batch.topic_partition(), &records)?;
+            delivery.put(&part, records)?;
+        }
+        if let Some(cuts) = cuts
+            && cuts.note_delivery(consumer, now)
+        {
+            delivery.end_group(cuts.is_at_cut(), consumer)?;
+        }
+        Ok(())
+    }
+
+    fn check_positions(&mut self, consumer: &BlockingConsumer) -> Result<(), TaskError> {
+        let Some(cuts) = &mut self.cuts else { return self.positions.check(&mut self.delivery, consumer) };
+        cuts.prepare_check(consumer, self.positions.job.shared.clock.now())?;
+        self.positions.check(&mut self.delivery, consumer)?;
+        cuts.finish_check(self.positions.readable(), consumer)
+    }
+
+    fn close(&mut self, partitions: &[TopicPartition]) -> Result<(), TaskError> {
+        self.must_restart |= self.delivery.has_open_group();
+        self.cuts.iter_mut().for_each(|cuts| cuts.revoke(partitions));
+        self.positions.revoke(partitions);
+        self.delivery.close(partitions)
+    }
 }
 
 /// Forwards rebalance callbacks to the sink. The reference is weak because the consumer may briefly outlive
@@ -194,20 +265,19 @@ impl RebalanceListener for SinkRebalanceListener {
     fn on_revoked(&self, consumer: &BlockingConsumer, partitions: &[TopicPartition]) {
         self.with_sink(|sink| {
             let flushed = sink.delivery.flush(consumer);
-            if let Err(error) = sink.positions.store_new_targets(&mut sink.delivery) {
+            // The rollback of an open group would drop a new target again.
+            if !sink.delivery.has_open_group()
+                && let Err(error) = sink.positions.store_new_targets(&mut sink.delivery)
+            {
                 tracing::debug!(%error, "cannot store the identity of a new target");
             }
-            sink.positions.revoke(partitions);
-            flushed.and(sink.delivery.close(partitions))
+            flushed.and(sink.close(partitions))
         });
     }
 
     fn on_lost(&self, _consumer: &BlockingConsumer, partitions: &[TopicPartition]) {
         // Do not commit: the new owner resumes from the group's offsets and may already have rewritten these
         // records.
-        self.with_sink(|sink| {
-            sink.positions.revoke(partitions);
-            sink.delivery.close(partitions)
-        });
+        self.with_sink(|sink| sink.close(partitions));
     }
 }

@@ -37,6 +37,11 @@ pub(super) trait SourceCommit {
     /// Commits the offsets that are ready, and returns them.
     fn store(&mut self) -> Result<Vec<SourceOffset>, TaskError>;
 
+    /// Returns whether some sent records become visible only with the next commit.
+    fn has_open_transaction(&self) -> bool {
+        false
+    }
+
     /// Returns the error that caused `error`, if that is only a consequence of an earlier failure.
     fn first_failure(&self, error: TaskError) -> TaskError {
         error

@@ -1,7 +1,8 @@
 //! Source tasks.
 //!
 //! `task` is the loop. `output` sends its records, and their offsets are committed by `commit` or, with exactly-once
-//! support, `transactions`. `dead_letter` serializes skipped records.
+//! support, `transactions`. `dead_letter` serializes skipped records. `cuts` publishes the boundaries of the source's
+//! transactions, as `cut_log` decides.
 //!
 //! `topic_creation` creates topics according to `topic_rules`. `table_topics` tracks the topics of captured tables,
 //! and `topic_watch` checks them while the task runs, with `former_topics`. `key_placement` keeps each key in its
@@ -9,6 +10,8 @@
 //! `sweep` finds the stale keys, and `moved_keys` those of them that are in the wrong partition.
 
 mod commit;
+mod cut_log;
+mod cuts;
 mod dead_letter;
 mod former_topics;
 mod key_order;

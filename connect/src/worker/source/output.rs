@@ -8,6 +8,7 @@ use tidemill_client::{BlockingProducer, Delivery, ProducerRecord, SendError};
 use tidemill_connect_api::{Record, TableSource};
 use tidemill_connect_api::{RepairEvent, RepairStep};
 
+use super::cuts::CutPublisher;
 use super::dead_letter::SourceDeadLetter;
 use super::repairs::Repairs;
 use super::table_topics::OutgoingRecord;
@@ -25,15 +26,16 @@ use crate::worker::task_thread::ConnectorCalls;
 #[derive(Default)]
 pub(super) struct SentRecords {
     pub(super) records: u64,
-    /// One delivery for each run of consecutive records that share a producer batch.
+    /// The last delivery of each run of consecutive records that share a producer batch.
     pub(super) deliveries: Vec<Delivery>,
 }
 
 impl SentRecords {
     fn add(&mut self, delivery: Delivery) {
         self.records += 1;
-        if !self.deliveries.last().is_some_and(|last| last.shares_batch(&delivery)) {
-            self.deliveries.push(delivery);
+        match self.deliveries.last_mut() {
+            Some(last) if last.shares_batch(&delivery) => *last = delivery,
+            _ => self.deliveries.push(delivery),
         }
     }
 }
@@ -50,6 +52,10 @@ pub(super) struct SourceOutput {
     existing: HashSet<Arc<str>>,
     /// `None` unless the task captures tables, and each of them goes to one topic.
     tables: Option<CapturedTables>,
+    /// `None` unless it also reports its boundaries, and may write a cut topic.
+    cuts: Option<CutPublisher>,
+    /// The warning about a cut topic that may not be written.
+    missing_cuts: Option<String>,
 }
 
 struct CapturedTables {
@@ -71,6 +77,8 @@ impl SourceOutput {
             creator: TopicCreator::new(job, captures_tables)?,
             existing: HashSet::new(),
             tables: None,
+            cuts: None,
+            missing_cuts: None,
             job: job.clone(),
             calls: Arc::clone(calls),
             producer,
@@ -83,6 +91,19 @@ impl SourceOutput {
         let repairs = Repairs::new(&self.job, &self.calls, self.producer.clone(), Arc::clone(&topics.watch));
         self.tables = Some(CapturedTables { topics, repairs });
         source.notify(RepairEvent::Enabled);
+        if source.has_boundaries() {
+            match CutPublisher::start(&self.job, &self.calls, source) {
+                Ok(cuts) => self.cuts = Some(cuts),
+                Err(TaskError::Cuts { topic, source, is_retriable: false }) => {
+                    let warning = format!(
+                        "materialized views can show a part of a transaction, because {topic} cannot be written: {source}"
+                    );
+                    tracing::warn!("{warning}");
+                    self.missing_cuts = Some(warning);
+                }
+                Err(error) => return Err(error),
+            }
+        }
         self.begin_repair_steps(source)
     }
 
@@ -108,6 +129,17 @@ impl SourceOutput {
         Ok(())
     }
 
+    /// Lists the tables that a source has begun to capture in its cuts, even if they have no records.
+    pub(super) fn include_in_cuts(&mut self, source: &dyn TableSource) -> Result<(), TaskError> {
+        let Some(cuts) = &mut self.cuts else { return Ok(()) };
+        cuts.include(source.captured_topics().unwrap_or_default())
+    }
+
+    /// Publishes the boundary of a source, if it is at one. All its records must be sent, and outside of a transaction.
+    pub(super) fn note_boundary(&self, source: &dyn TableSource) {
+        self.cuts.iter().for_each(|cuts| cuts.note_boundary(source));
+    }
+
     /// Returns the next deletes of the running sweep, which must be sent before any other record.
     pub(super) fn next_deletes(
         &mut self,
@@ -124,6 +156,7 @@ impl SourceOutput {
         for delete in deletes {
             self.produce(delete)?.into_iter().for_each(|delivery| sent.add(delivery));
         }
+        self.cuts.iter().for_each(|cuts| cuts.sent(&sent.deliveries));
         Ok(sent)
     }
 
@@ -137,7 +170,11 @@ impl SourceOutput {
 
     /// Returns the problems of the topics of tables.
     pub(super) fn warnings(&self) -> Vec<String> {
-        self.tables.as_ref().map(|tables| tables.topics.watch.warnings()).unwrap_or_default()
+        let mut warnings =
+            self.tables.as_ref().map(|tables| tables.topics.watch.warnings()).unwrap_or_default();
+        warnings.extend(self.cuts.as_ref().and_then(CutPublisher::warning));
+        warnings.extend(self.missing_cuts.clone());
+        warnings
     }
 
     /// Sends records, blocking only while the producer's buffer is full.
@@ -157,9 +194,13 @@ impl SourceOutput {
                 }
                 None => RecordPlacement::Other,
             };
-            let OutgoingRecord { record, serialized, .. } = outgoing;
+            let OutgoingRecord { name, record, serialized } = outgoing;
             if seen.as_ref() != Some(&record.topic) {
-                self.activate(&record.topic, !matches!(placement, RecordPlacement::Other))?;
+                let is_of_table = !matches!(placement, RecordPlacement::Other);
+                self.activate(&record.topic, is_of_table)?;
+                if let Some(cuts) = self.cuts.as_mut().filter(|_| is_of_table) {
+                    cuts.include([&*name])?;
+                }
                 seen = Some(Arc::clone(&record.topic));
             }
             let old_keys = match placement {
@@ -173,6 +214,7 @@ impl SourceOutput {
             }
             self.write(serialized, &mut sent)?;
         }
+        self.cuts.iter().for_each(|cuts| cuts.sent(&sent.deliveries));
         self.job.metrics.count(|counts| {
             counts.read += read as u64;
             counts.written += sent.records;

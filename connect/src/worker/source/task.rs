@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_client::{BlockingProducer, Producer};
+use tidemill_client::{BlockingProducer, Compression, Producer};
 use tidemill_connect_api::{SourceBatch, SourceTask};
 
 use super::commit::{AtLeastOnce, SourceCommit};
@@ -71,6 +71,10 @@ fn producer(job: &TaskJob, captures_tables: bool) -> Result<BlockingProducer, Ta
         // The transaction timeout must exceed the commit interval.
         config.transaction_timeout = config.transaction_timeout.max(interval(job)? * 2);
     }
+    // A change event repeats its schema, so it shrinks to about a tenth.
+    if captures_tables && !worker.sets_compression(&job.connector_config) {
+        config.compression = Compression::Lz4;
+    }
     let wanted_bytes =
         job.defaults().get("producer.override.max.request.size").and_then(|bytes| bytes.parse().ok());
     if !job.connector_config.contains_key("producer.override.max.request.size") {
@@ -126,7 +130,10 @@ impl RunningSource<'_> {
                 is_commit_wanted |= tables.wants_commit();
             }
             if polled.saturating_sub(reported) >= REPORT_INTERVAL {
-                is_commit_wanted |= self.task.tables().is_some_and(|tables| self.output.notify(tables));
+                if let Some(tables) = self.task.tables() {
+                    is_commit_wanted |= self.output.notify(tables);
+                    self.output.include_in_cuts(tables)?;
+                }
                 self.report();
                 reported = polled;
             }
@@ -136,6 +143,9 @@ impl RunningSource<'_> {
                 self.store()?;
                 stored = clock.now().monotonic;
                 is_commit_wanted = false;
+            }
+            if let Some(tables) = self.task.tables().filter(|_| !self.commit.has_open_transaction()) {
+                self.output.note_boundary(tables);
             }
             self.sweep()?;
         }

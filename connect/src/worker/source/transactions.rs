@@ -159,6 +159,10 @@ impl SourceCommit for ExactlyOnce {
         Ok(source_offsets)
     }
 
+    fn has_open_transaction(&self) -> bool {
+        self.is_open
+    }
+
     fn first_failure(&self, error: TaskError) -> TaskError {
         if !matches!(error, TaskError::Delivery(DeliveryError::Dropped { .. })) {
             return error;

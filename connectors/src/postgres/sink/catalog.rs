@@ -1,9 +1,12 @@
 //! Caches the sink's statements per table, and creates or alters tables (`auto.create`, `auto.evolve`).
 
 use std::collections::HashMap;
+use std::io;
 use std::sync::Arc;
 
-use sqlx::postgres::PgConnection;
+use sqlx::Connection as _;
+use sqlx::postgres::{PgConnection, PgTransactionManager};
+use sqlx_core::transaction::TransactionManager as _;
 
 use super::column_text::{ColumnKind, write_value};
 use super::column_type::column_type;
@@ -188,7 +191,14 @@ async fn prepare(
     let additions = table.as_ref().map(|table| label_additions(table, event, options)).unwrap_or_default();
     if !additions.is_empty() {
         tracing::info!(table = %name, ?additions, "adding enum labels");
+        // Postgres accepts a new label only after the transaction that has added it.
+        let was_in_group = connection.is_in_transaction();
+        PgTransactionManager::rollback(connection).await?;
         change(connection, &additions.join("; ")).await.map_err(CatalogError::Migration)?;
+        if was_in_group {
+            let cause = "a new enum label was added, so the task restarts and repeats the source transaction";
+            return Err(sqlx::Error::Io(io::Error::new(io::ErrorKind::Interrupted, cause)).into());
+        }
         table = TargetTable::read(connection, name, *role).await?;
     }
     let missing: Vec<&EventField<'_>> = match &table {

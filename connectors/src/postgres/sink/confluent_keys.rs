@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings, TimeUnit};
 
 use super::options::{
-    DeleteHandling, EXACTLY_ONCE, FieldFilter, KeyNames, SinkOptions, key_mode, write_mode,
+    DeleteHandling, EXACTLY_ONCE, FOLLOW_TRANSACTIONS, FieldFilter, KeyNames, SinkOptions, key_mode,
+    write_mode,
 };
 use super::options::{REPLICA_ROLE, replica_role};
 use super::table_name::{TableNames, TopicText};
@@ -47,6 +48,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
         .group("Writes"),
     flag("delete.enabled", "Whether a tombstone deletes the row with its key.").or("false").group("Writes"),
     EXACTLY_ONCE,
+    FOLLOW_TRANSACTIONS,
  REPLICA_ROLE,
     PLACEHOLDER,
     text("table.name.format", "Name of the target table. ${topic} is replaced by the topic name.")
@@ -153,6 +155,7 @@ pub(super) fn options(settings: &Settings) -> Result<SinkOptions, Vec<ConfigProb
         replaces_nulls: settings.text("replace.null.with.default").trim().to_ascii_lowercase().parse().ok(),
         batch_rows: settings.count("batch.size"),
         is_exactly_once: settings.is_set(EXACTLY_ONCE.name),
+        follows_transactions: settings.is_set(FOLLOW_TRANSACTIONS.name),
     };
     options.checked(&KeyNames { mode: "pk.mode", fields: "pk.fields" })
 }

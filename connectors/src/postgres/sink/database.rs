@@ -1,5 +1,5 @@
 //! A sink task's database connection. Each batch is written in one transaction; a rejected batch is bisected
-//! to isolate the bad record.
+//! to isolate the bad record. Within a group, these transactions are savepoints of one that lasts until the flush.
 //!
 //! Every parameterised statement runs in a transaction, and no setting outlives one, because a pooler in
 //! transaction mode may switch the server connection between transactions.
@@ -8,8 +8,9 @@ use std::collections::{BTreeSet, HashMap};
 use std::iter;
 use std::ops::Range;
 
-use sqlx::postgres::{PgConnection, PgDatabaseError};
-use sqlx::{AssertSqlSafe, Connection, Row as _};
+use sqlx::postgres::{PgConnection, PgDatabaseError, PgTransaction, PgTransactionManager};
+use sqlx::{AssertSqlSafe, Connection, Row as _, SqlStr};
+use sqlx_core::transaction::TransactionManager as _;
 use tidemill_connect_api::{ConnectorError, ErrantRecords, Origin, TaskContext};
 
 use super::batch::Batch;
@@ -32,12 +33,24 @@ pub(super) enum SessionRole {
 
 /// Returns the start of a writing transaction. The timeout keeps the session of a dead task from holding locks
 /// indefinitely.
-pub(super) fn begin(role: SessionRole) -> &'static str {
+fn begin_statement(role: SessionRole) -> &'static str {
     match role {
         SessionRole::Replica => {
             "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'; SET LOCAL session_replication_role = replica"
         }
         SessionRole::Origin => "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'",
+    }
+}
+
+/// Begins a writing transaction, or a savepoint within that of a group.
+pub(super) async fn begin(
+    connection: &mut PgConnection,
+    role: SessionRole,
+) -> Result<PgTransaction<'_>, sqlx::Error> {
+    if connection.is_in_transaction() {
+        connection.begin().await
+    } else {
+        connection.begin_with(begin_statement(role)).await
     }
 }
 
@@ -68,6 +81,8 @@ pub(super) struct Database {
     pub(super) role: SessionRole,
     /// The version and definition of each table that was written.
     tables: HashMap<String, (String, TargetTable)>,
+    /// Whether the batches until the next flush share a transaction, which the first write begins.
+    is_grouping: bool,
 }
 
 /// Why a transaction was not committed.
@@ -97,7 +112,30 @@ impl Database {
             None
         };
         let role = session_role(&mut connection, options).await.map_err(failed)?;
-        Ok(Self { connection, offsets, role, tables: HashMap::new() })
+        Ok(Self { connection, offsets, role, tables: HashMap::new(), is_grouping: false })
+    }
+
+    pub(super) fn begin_group(&mut self) {
+        self.is_grouping = true;
+    }
+
+    /// Makes the next statements part of the group, if there is one.
+    pub(super) async fn join_group(&mut self) -> Result<(), sqlx::Error> {
+        if !self.is_grouping || self.connection.is_in_transaction() {
+            return Ok(());
+        }
+        PgTransactionManager::begin(
+            &mut self.connection,
+            Some(SqlStr::from_static(begin_statement(self.role))),
+        )
+        .await
+    }
+
+    /// Commits the transaction of a group, if there is one.
+    pub(super) async fn commit_group(&mut self) -> Result<(), ConnectorError> {
+        self.is_grouping = false;
+        let committed = PgTransactionManager::commit(&mut self.connection).await;
+        committed.map_err(|error| failure("commit the rows of a source transaction", error))
     }
 
     /// Writes records in order. A rejected record is reported only after all earlier records are committed.
@@ -166,7 +204,8 @@ impl Database {
         if part.is_empty() || (steps.is_empty() && self.offsets.is_none()) {
             return Ok(None);
         }
-        let mut transaction = self.connection.begin_with(begin(self.role)).await?;
+        self.join_group().await?;
+        let mut transaction = begin(&mut self.connection, self.role).await?;
         for step in &steps {
             execute::run(&mut transaction, step, batch.text()).await?;
         }

@@ -6,7 +6,8 @@ use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Se
 
 use super::confluent_keys::UTC;
 use super::options::{
-    DeleteHandling, EXACTLY_ONCE, FieldFilter, KeyNames, SinkOptions, key_mode, write_mode,
+    DeleteHandling, EXACTLY_ONCE, FOLLOW_TRANSACTIONS, FieldFilter, KeyNames, SinkOptions, key_mode,
+    write_mode,
 };
 use super::options::{REPLICA_ROLE, replica_role};
 use super::table_name::{TableNames, TopicText};
@@ -41,6 +42,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
     flag("delete.enabled", "Whether delete events and tombstones are applied or skipped.").group("Writes"),
     flag("truncate.enabled", "Whether truncate events are applied or skipped.").group("Writes"),
     EXACTLY_ONCE,
+    FOLLOW_TRANSACTIONS,
     REPLICA_ROLE,
     PLACEHOLDER,
     text(
@@ -157,6 +159,7 @@ pub(super) fn options(settings: &Settings) -> Result<SinkOptions, Vec<ConfigProb
         replaces_nulls: Some(false),
         batch_rows: settings.count("batch.size"),
         is_exactly_once: settings.is_set(EXACTLY_ONCE.name),
+        follows_transactions: settings.is_set(FOLLOW_TRANSACTIONS.name),
     };
     options.checked(&KeyNames { mode: "primary.key.mode", fields: "primary.key.fields" })
 }

@@ -96,6 +96,7 @@ pub(super) struct SinkOptions {
     pub(super) replaces_nulls: Option<bool>,
     pub(super) batch_rows: usize,
     pub(super) is_exactly_once: bool,
+    pub(super) follows_transactions: bool,
 }
 
 /// A dialect's names for the primary key settings, used in error messages.
@@ -125,6 +126,13 @@ pub(super) const EXACTLY_ONCE: ConfigKey = ConfigKey::new(
     "tidemill.exactly.once",
     ConfigType::Boolean,
     "Whether to store offsets in the table __connect_offsets, in the same transaction as the rows.",
+)
+.or("true")
+.group("Writes");
+pub(super) const FOLLOW_TRANSACTIONS: ConfigKey = ConfigKey::new(
+    "tidemill.follow.transactions",
+    ConfigType::Boolean,
+    "Whether to commit only at the transaction boundaries of a Postgres source or a materialized view. It applies with tasks.max=1.",
 )
 .or("true")
 .group("Writes");

@@ -137,6 +137,14 @@ impl SinkTarget for BatchBuilder {
         })
     }
 
+    fn can_group(&self) -> bool {
+        self.options.follows_transactions
+    }
+
+    fn begin_group(&mut self) -> BoxFuture<'_, Result<(), ConnectorError>> {
+        Box::pin(async { self.writer.settled().await.map(Database::begin_group) })
+    }
+
     fn stores_offsets(&self) -> bool {
         self.options.is_exactly_once
     }

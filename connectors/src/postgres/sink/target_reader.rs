@@ -192,7 +192,7 @@ impl TableComparer {
         );
         let versions: Vec<&str> = rows.iter().map(|row| row.version.as_str()).collect();
         let places: Vec<&str> = versions.iter().filter_map(|version| version.split(' ').nth(1)).collect();
-        let mut transaction = self.connection.begin_with(begin(self.role)).await?;
+        let mut transaction = begin(&mut self.connection, self.role).await?;
         sqlx::query(AssertSqlSafe(sql)).bind(places).bind(versions).execute(&mut *transaction).await?;
         transaction.commit().await
     }

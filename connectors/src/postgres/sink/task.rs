@@ -70,7 +70,7 @@ impl SinkTask for TableWriter {
 
     fn flush(&mut self) -> BoxFuture<'_, Result<SafeOffsets, ConnectorError>> {
         Box::pin(async {
-            self.settled().await?;
+            self.running.as_mut().expect("the task was started").writer.flush().await?;
             Ok(SafeOffsets::All)
         })
     }

@@ -66,6 +66,13 @@ impl BatchWriter {
         self.database.as_mut().ok_or_else(gone)
     }
 
+    /// Waits for all pending writes, and commits their group. After a failed commit no later flush succeeds, because the
+    /// rows are gone.
+    pub(super) async fn flush(&mut self) -> Result<(), ConnectorError> {
+        let committed = self.settled().await?.commit_group().await;
+        committed.inspect_err(|_| self.database = None)
+    }
+
     /// Waits for all pending writes and closes the connection.
     pub(super) async fn close(mut self) {
         if self.settled().await.is_ok()

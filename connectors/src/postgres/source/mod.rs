@@ -2,10 +2,11 @@
 //!
 //! * `connector` is the plugin, `config` its configuration, and `preflight` its validation against the database.
 //! * `task` runs the `snapshot` and then the `replication`. `position` is the stored source offset, and
-//!   `start_plan` decides from it where the task resumes.
+//!   `start_plan` decides from it where the task resumes. `boundaries` finds the points at which the topics are consistent.
 //! * `catalog` and `definitions` query the tables, `column_types` converts values, and `events` builds the records.
 //! * `drift` finds and repairs the rows that changed without an event, and `table_reader` reads tables for `verify`.
 
+mod boundaries;
 mod catalog;
 mod column_types;
 mod config;

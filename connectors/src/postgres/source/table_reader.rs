@@ -7,6 +7,7 @@ use tidemill_connect_api::{
     BoxFuture, ConnectorError, Record, StoredOffsets, TableReader, TableTopic, TaskContext,
 };
 
+use super::boundaries::CURRENT_LSN;
 use super::catalog::{PublishedTable, SourceCatalog};
 use super::config::options::SourceOptions;
 use super::config::selection::TableName;
@@ -62,8 +63,6 @@ impl TableCursor {
     }
 
     async fn open_table(&mut self, published: &PublishedTable) -> Result<(), ConnectorError> {
-        const LSN: &str = "SELECT (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
-             ELSE pg_current_wal_flush_lsn() END - '0/0'::pg_lsn)::int8";
         let failed = |error| failure(format!("read table {}", published.name), error);
         let (table, columns) = self.catalog.current_table(published, &self.options, false).await?;
         let filter = publication::restriction(&mut self.catalog.connection, &self.options, &published.name)
@@ -79,7 +78,7 @@ impl TableCursor {
         );
         execute(&mut self.catalog.connection, declare).await.map_err(failed)?;
         let lsn: i64 =
-            sqlx::query_scalar(LSN).fetch_one(&mut self.catalog.connection).await.map_err(failed)?;
+            sqlx::query_scalar(CURRENT_LSN).fetch_one(&mut self.catalog.connection).await.map_err(failed)?;
         self.lsn = lsn.cast_unsigned();
         self.open = Some(table);
         self.fetch_rows = 16;

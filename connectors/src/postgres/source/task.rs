@@ -28,6 +28,7 @@ use tidemill_connect_api::{
 use tidemill_environment::{Clock, SystemClock};
 use tokio::task::JoinHandle;
 
+use super::boundaries::{Boundaries, current_lsn};
 use super::catalog::SourceCatalog;
 use super::config::options::SourceOptions;
 use super::drift::{DriftChecker, DriftTracker};
@@ -76,6 +77,7 @@ pub(super) struct StartedSource {
     pub(super) incremental: IncrementalSnapshots,
     pub(super) drift: DriftTracker,
     pub(super) checker: DriftChecker,
+    pub(super) boundaries: Boundaries,
     /// The connector's name.
     pub(super) name: String,
     guard: SlotGuard,
@@ -210,6 +212,7 @@ impl StartedSource {
         let position = offsets.get(&partition).as_ref().and_then(SourcePosition::read);
         let mut drift = DriftTracker::load(&options, offsets, position.as_ref());
         let incremental = position.as_ref().map(|position| position.incremental.clone()).unwrap_or_default();
+        let stored_lsn = position.as_ref().map_or(0, |position| position.lsn);
         let start = start_plan::prepare(&mut catalog, &options, position, &drift).await?;
         let mut checker = DriftChecker::new(&options);
         if let StartPlan::Resume { lsn, .. } = start.plan {
@@ -217,8 +220,15 @@ impl StartedSource {
         }
         drift.start(checker.first_observation(&drift, &start).await?, &start);
         tracing::info!(slot = options.slot, plan = %start.plan, "starting Postgres source");
+        let mut boundaries = Boundaries::default();
+        if let StartPlan::Resume { .. } = start.plan {
+            boundaries.repeated_until = current_lsn(&mut catalog.connection).await?;
+        }
         let (phase, lsn, snapshot) = match start.plan {
-            StartPlan::Rest => (SourcePhase::Rest, 0, None),
+            StartPlan::Rest => {
+                boundaries.note_snapshot(SystemClock::new().now().wall_ms);
+                (SourcePhase::Rest, stored_lsn, None)
+            }
             StartPlan::CreateSlot { snapshot } => {
                 (SourcePhase::create(&options, snapshot.clone()), 0, snapshot)
             }
@@ -234,6 +244,7 @@ impl StartedSource {
             incremental: IncrementalSnapshots::new(&options, incremental),
             drift,
             checker,
+            boundaries,
             name: context.id.rsplit_once('-').map_or(context.id.as_str(), |(name, _)| name).to_owned(),
             options,
             catalog,
@@ -287,6 +298,7 @@ impl StartedSource {
         if lsn.is_none() {
             self.stored_lsn = slot_lsn;
             self.changes.skip_to(slot_lsn);
+            self.boundaries.note_snapshot(self.clock.now().wall_ms);
         }
         if let (Some(position), Some(snapshot)) = (&mut self.snapshot, &snapshot) {
             position.since.get_or_insert(snapshot.since);
@@ -307,6 +319,7 @@ impl StartedSource {
         self.gauges.set("SnapshotCompleted", 0.0);
         self.gauges.set("TotalTableCount", snapshot.tables as f64);
         let now = self.clock.now();
+        self.boundaries.note_snapshot(now.wall_ms);
         self.phase = SourcePhase::Rows(RowReader::new(snapshot, now.wall_ms, now.monotonic));
     }
 

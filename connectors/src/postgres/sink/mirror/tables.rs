@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use sqlx::{AssertSqlSafe, Connection, PgConnection};
+use sqlx::{AssertSqlSafe, PgConnection};
 use tidemill_connect_api::{Record, Schema, TopicBinding};
 
 use super::migration::Migration;
@@ -127,7 +127,9 @@ impl Mirrors {
         binding: &TopicBinding,
         options: &SinkOptions,
     ) -> Result<Option<TablePlacement>, CatalogError> {
-        let mut transaction = database.connection.begin_with(begin(database.role)).await?;
+        // A migration may empty the table, which readers must not see before its new rows.
+        database.join_group().await?;
+        let mut transaction = begin(&mut database.connection, database.role).await?;
         execute(&mut transaction, DDL_LOCK.to_owned()).await?;
         let Some(located) = naming::locate(&mut transaction, record, options).await? else {
             return Ok(None);

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use tidemill_connect_api::{ConnectorError, RepairEvent, RepairStep, TableSource};
+use tidemill_connect_api::{ConnectorError, RepairEvent, RepairStep, SourceBoundary, TableSource};
 use tidemill_environment::Clock;
 
 use super::incidents::Incident;
@@ -72,6 +72,14 @@ impl TableSource for StartedSource {
 
     fn wants_commit(&mut self) -> bool {
         std::mem::take(&mut self.drift.wants_commit)
+    }
+
+    fn has_boundaries(&self) -> bool {
+        true
+    }
+
+    fn boundary(&self) -> Option<SourceBoundary> {
+        self.current_boundary()
     }
 }
 

@@ -35,6 +35,11 @@ impl DriftTracker {
         tables.filter_map(|table| Some((table, table.stage()?)))
     }
 
+    /// Returns the topics of the tables with a running repair.
+    pub(crate) fn repaired_topics(&self) -> impl Iterator<Item = String> {
+        self.stages().filter(|_| self.is_enabled).map(|(table, _)| table.topic.clone())
+    }
+
     /// Returns what the worker must do. A snapshot of its own waits until `can_copy`.
     pub(super) fn steps(&self, can_copy: bool) -> Vec<RepairStep> {
         let step = |(table, stage): (&TableState, &RepairStage)| match stage {

@@ -199,7 +199,12 @@ impl ChangeDecoder {
 
     /// Returns how old the last transaction is, in milliseconds.
     pub(super) fn age_ms(&self) -> i64 {
-        self.records.now_ms - self.origin.timestamp_us.div_euclid(1000)
+        self.records.now_ms - self.last_commit_ms()
+    }
+
+    /// Returns the commit time of the last transaction, in epoch milliseconds.
+    pub(crate) fn last_commit_ms(&self) -> i64 {
+        self.origin.timestamp_us.div_euclid(1000)
     }
 
     /// Takes the buffered records, and the signals of completed transactions.

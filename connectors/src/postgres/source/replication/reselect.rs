@@ -36,7 +36,7 @@ pub(super) type Reselected = (usize, Cell<'static>);
 
 /// The query for the missing values of one update.
 pub(crate) struct ReselectQuery {
-    table: TableName,
+    pub(super) table: TableName,
     /// The position and the quoted name of each column.
     columns: Vec<(usize, String)>,
     key: RowKey,

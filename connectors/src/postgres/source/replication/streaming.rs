@@ -34,6 +34,7 @@ impl StartedSource {
             return Ok(SourceBatch { records, offsets: Vec::new() });
         };
         self.beat().await?;
+        self.reach_boundary(lsn, self.clock.now().wall_ms).await?;
         let repaired_tables = self.follow_drift(lsn).await?;
         let (records, signals) = self.changes.take();
         let now = self.clock.now().monotonic;
@@ -167,6 +168,7 @@ impl StartedSource {
             self.catalog.wait_until_visible(self.changes.transaction()).await?;
             self.changes.reselected =
                 self.options.reselection.run(&mut self.catalog.connection, &request).await?;
+            self.boundaries.note_reselection(self.options.topics.of(&request.table));
         }
         match self.changes.event(event.clone()).map_err(failed)? {
             None => {}
