@@ -11,6 +11,7 @@ mod dependents;
 pub(crate) mod dialects;
 #[cfg(test)]
 mod golden_plans;
+mod indexes;
 mod inference;
 mod plain_views;
 mod replacements;
@@ -265,6 +266,8 @@ impl Session {
         }
         match &parsed.statement {
             Statement::CreatePlainView(create) => self.create_plain_view(create, &parsed.text)?,
+            Statement::CreateIndex(create) => self.create_index(create)?,
+            Statement::DropIndex { name, if_exists } => self.drop_index(name, *if_exists)?,
             Statement::RenamePlainView { name, new_name } => self.rename_plain_view(name, new_name)?,
             Statement::CreateSource(create) => self.create(create, &parsed.text)?,
             Statement::CreateSourceAs(create) => self.create_as(create, &parsed.text)?,

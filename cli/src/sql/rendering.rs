@@ -99,7 +99,7 @@ impl Row for PlainViewInfo {
 
 impl Row for ViewInfo {
     const TITLES: &'static [&'static str] =
-        &["NAME", "STATE", "PROGRESS", "SOURCE LAG", "INTERNAL LAG", "QUERY"];
+        &["NAME", "STATE", "PROGRESS", "SOURCE LAG", "INTERNAL LAG", "QUERY", "EXECUTION", "FRESHNESS"];
 
     fn cells(&self) -> Vec<String> {
         vec![
@@ -109,6 +109,8 @@ impl Row for ViewInfo {
             self.source_lag.to_string(),
             self.internal_lag.to_string(),
             cell(&self.query_id),
+            cell(&self.execution),
+            self.freshness_seconds.map(|seconds| format!("{seconds:.1} s")).unwrap_or_default(),
         ]
     }
 }

@@ -130,7 +130,9 @@ impl Control {
 }
 
 fn set(tag: &'static str, change: Change, lifetime: Lifetime) -> Control {
-    if [Dialect::PROPERTY, Dialect::TIME_ZONE].contains(&&*change.name) && lifetime == Lifetime::Session {
+    let is_property = [Dialect::PROPERTY, Dialect::TIME_ZONE].contains(&&*change.name)
+        || change.name.starts_with("tidemill.read.");
+    if is_property && lifetime == Lifetime::Session {
         return Control::Property(change);
     }
     Control::Set { tag, changes: vec![change], lifetime }

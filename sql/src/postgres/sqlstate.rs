@@ -99,6 +99,7 @@ const PATTERNS: &[(&str, &str)] = &[
     ("* does not exist", "42P01"),
     ("*tidemill.batch.memory.bytes", "53200"),
     ("*tidemill.batch.timeout.ms", CANCELED),
+    ("*raise tidemill.read.timeout.ms", CANCELED),
     ("*planning was canceled", CANCELED),
     ("the values take more", LIMIT_EXCEEDED),
     ("* not supported", UNSUPPORTED),

@@ -183,7 +183,7 @@ impl Statement {
             }
             [
                 "CREATE",
-                object @ ("SCHEMA" | "INDEX" | "UNIQUE" | "TEMP" | "TEMPORARY" | "SEQUENCE" | "EXTENSION"),
+                object @ ("SCHEMA" | "UNIQUE" | "TEMP" | "TEMPORARY" | "SEQUENCE" | "EXTENSION"),
                 ..,
             ] => {
                 return Err(Error::new(UNSUPPORTED, format!("CREATE {object} is not supported")));
@@ -209,8 +209,10 @@ impl Statement {
 fn drop_each(sql: Sql) -> Sql {
     let statement = Words::of(&sql.text);
     let words = statement.upper();
-    let is_keyword =
-        |word: &&&str| ["DROP", "MATERIALIZED", "VIEW", "TABLE", "STREAM", "IF", "EXISTS"].contains(word);
+    let is_keyword = |word: &&&str| {
+        ["DROP", "MATERIALIZED", "VIEW", "TABLE", "STREAM", "INDEX", "CONCURRENTLY", "IF", "EXISTS"]
+            .contains(word)
+    };
     let start = words.iter().take_while(is_keyword).count();
     let option = words.last().filter(|last| ["CASCADE", "RESTRICT"].contains(last));
     let head = words[..start].join(" ");
@@ -267,8 +269,8 @@ fn names_catalog(words: &[&str]) -> bool {
 }
 
 fn command_tag(words: &[&str]) -> String {
-    const OF_TAGS: [&str; 9] =
-        ["MATERIALIZED", "VIEW", "STREAM", "TABLE", "TYPE", "SOURCE", "SINK", "CONNECTOR", "SYSTEM"];
+    const OF_TAGS: [&str; 10] =
+        ["MATERIALIZED", "VIEW", "INDEX", "STREAM", "TABLE", "TYPE", "SOURCE", "SINK", "CONNECTOR", "SYSTEM"];
     if words[0] != "INSERT" {
         let object = words[1..]
             .iter()

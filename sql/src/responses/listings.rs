@@ -19,6 +19,10 @@ pub struct ViewInfo {
     pub source_lag: i64,
     /// The unread offsets of the repartition topics.
     pub internal_lag: i64,
+    /// `EPOCHS` or `PARTITIONED`.
+    pub execution: String,
+    /// How long ago its result is known to have been current. It is unknown during a backfill, and without epochs.
+    pub freshness_seconds: Option<f64>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]

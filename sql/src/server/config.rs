@@ -8,6 +8,7 @@ use tidemill_client::keys::{ADMIN, CONNECTION, CONSUMER, PRODUCER};
 use tidemill_client::retention::{BlockingLogInspector, LogInspector};
 use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, IsolationLevel, ProducerConfig, Properties};
 use tidemill_config::{InvalidSetting, Warning, resolve_references};
+use tidemill_cuts::CutFollower;
 use tidemill_http_server::{Endpoint, ServerConfig};
 use tidemill_registry_client::RegistryClient;
 use tidemill_sql_core::Dialect;
@@ -220,6 +221,11 @@ impl SqlServerConfig {
         AdminConfig::from_properties(&ADMIN.select(&keys::of_streams(&self.properties), &["", "admin."]))
     }
 
+    /// Connects the reader of all cut topics.
+    pub(crate) fn cut_follower(&self) -> Result<CutFollower, ConfigError> {
+        CutFollower::new(Admin::connect(self.admin()?)?, self.consumer(&Properties::new())?)
+    }
+
     /// Connects an inspector of topics.
     pub(crate) fn inspector(&self) -> Result<BlockingLogInspector, ConfigError> {
         Ok(LogInspector::new(Admin::connect(self.admin()?)?, self.consumer(&Properties::new())?).blocking())
@@ -254,8 +260,9 @@ impl SqlServerConfig {
 }
 
 /// The production error setting is not stored: an operator changes it in the file to get existing queries past a rejected row.
+/// The settings of reads do not concern statements.
 fn is_stored_with_statements(key: &str) -> bool {
-    is_per_query(key) && key != FAIL_ON_PRODUCTION_ERROR
+    is_per_query(key) && key != FAIL_ON_PRODUCTION_ERROR && !key.starts_with("tidemill.read.")
 }
 
 /// Renames every key to its full name. If a key is given under two names, the full name takes precedence.

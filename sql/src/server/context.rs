@@ -8,6 +8,7 @@ use std::time::Duration;
 use tidemill_access::{Authorizer, Identity};
 use tidemill_client::retention::BlockingLogInspector;
 use tidemill_client::{Admin, AdminConfig, BlockingAdmin, BlockingProducer, Producer};
+use tidemill_cuts::CutFollower;
 use tidemill_registry_client::SchemaGuard;
 use tidemill_sql_ksql::engine::SharedRows;
 use tidemill_streams::SharedRuntime;
@@ -42,6 +43,7 @@ pub(crate) struct ServerContext {
     /// Has a short timeout, for details that a response can omit.
     pub(crate) short_timeout_admin: BlockingAdmin,
     pub(crate) inspector: BlockingLogInspector,
+    pub(crate) cuts: Arc<CutFollower>,
     pub(crate) producer: BlockingProducer,
     /// Receives the failures of single records.
     pub(crate) problems: ProcessingLog,
@@ -78,8 +80,10 @@ impl ServerContext {
                 &"the Kafka cluster does not support transactions, which materialized views and queries over change events need",
             );
         }
+        let cuts = config.cut_follower().map_err(|error| failed(&error))?;
         Ok(Self {
             has_transactions,
+            cuts: Arc::new(cuts),
             cluster_id: admin.describe_cluster().map_err(|error| failed(&error))?.cluster_id,
             problems: ProcessingLog::open(&config, &admin, &producer),
             address: config.advertised.clone().unwrap_or_else(|| address.to_string()),

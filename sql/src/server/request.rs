@@ -11,6 +11,7 @@ use tidemill_sql_ksql::expressions::AnalysisError;
 
 use super::access::Caller;
 use super::commands::log::CommandLogError;
+use super::pull::epochs::ChosenSnapshots;
 use super::statements::settings;
 use super::transient::scope::QueryScope;
 use crate::responses::{ErrorBody, ErrorKind};
@@ -52,6 +53,7 @@ pub(crate) struct Request {
     /// The warnings of the queries that maintain the tables that it reads.
     pub(crate) inherited: Arc<Tally>,
     pub(crate) scope: Arc<QueryScope>,
+    pub(crate) snapshots: Arc<ChosenSnapshots>,
     /// Set once a record or a command is written, which a later failure of the request does not undo.
     pub(crate) has_written: Arc<AtomicBool>,
 }
@@ -223,6 +225,7 @@ impl Request {
             is_protobuf: false,
             client_token: None,
             must_not_wait: false,
+            snapshots: Arc::default(),
             tally: Arc::default(),
             inherited: Arc::default(),
             scope: Arc::default(),

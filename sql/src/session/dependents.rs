@@ -67,7 +67,7 @@ impl Session {
             let is_newest = self.newest_query(reader).is_some_and(|(newest, _)| **newest == *id);
             let error = self
                 .view_statement(reader)
-                .and_then(|(create, _)| self.plan(&create, self.settings_of(reader)))
+                .and_then(|(create, _)| self.plan_again(&create))
                 .err()
                 .filter(|_| is_newest)?;
             Some(format!(

@@ -200,9 +200,10 @@ impl Session {
     ) -> Result<(), AnalysisError> {
         let name = &create.name;
         let is_new = stored.is_none();
-        let settings = if is_forced { self.settings_of(name) } else { self.query_settings() };
-        let plan = stored.map_or_else(|| self.plan(create, settings).map(Arc::new), Ok)?;
+        let plan_anew = || if is_forced { self.plan_again(create) } else { self.plan(create) };
+        let plan = stored.map_or_else(|| plan_anew().map(Arc::new), Ok)?;
         let query = self.view_query(create, Arc::new(plan.with_stored_rows()))?;
+        let query = View::with_indexes(query, self.indexes_of(name));
         let definition = definition_of(text, &plan);
         let is_same = |started: &StartedQuery| {
             let view =
@@ -348,7 +349,7 @@ impl Replacement {
     }
 }
 
-fn still_replaced(name: &str) -> AnalysisError {
+pub(super) fn still_replaced(name: &str) -> AnalysisError {
     AnalysisError::new(format!(
         "{name} is being replaced; repeat the statement when SHOW MATERIALIZED VIEWS no longer shows REPLACING"
     ))

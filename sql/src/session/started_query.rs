@@ -57,6 +57,12 @@ pub(crate) fn application_id(service: &str, query: &str) -> String {
 }
 
 impl StartedQuery {
+    /// Returns whether it maintains a view in epochs.
+    pub(crate) fn runs_in_epochs(&self) -> bool {
+        tidemill_sql_views::View::of(&self.query.plan)
+            .is_some_and(|view| !view.plan.execution.is_partitioned())
+    }
+
     pub(crate) fn stage(&self) -> Option<Stage> {
         self.replacement.as_ref().map(|replacement| replacement.stage)
     }

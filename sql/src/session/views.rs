@@ -11,7 +11,7 @@ use tidemill_sql_ksql::parser::{continuous_queries, parse};
 use tidemill_sql_standard::{PlanningBudget, QuerySettings, StandardQuery};
 use tidemill_sql_views::PlanningScope;
 use tidemill_sql_views::View;
-use tidemill_sql_views::plan::ViewPlan;
+use tidemill_sql_views::plan::{Execution, ViewPlan};
 use tidemill_sql_views::{view_plan, view_query};
 
 use super::definitions::Definition;
@@ -64,10 +64,21 @@ impl Session {
     }
 
     /// Plans a view against the columns that its sources will have once their replacements are complete.
-    pub(super) fn plan(
+    pub(super) fn plan(&self, create: &CreateView) -> Result<ViewPlan, AnalysisError> {
+        self.plan_with(create, self.query_settings(), Execution::Epochs)
+    }
+
+    /// Plans the refresh of a view, which keeps its settings and its execution.
+    pub(super) fn plan_again(&self, create: &CreateView) -> Result<ViewPlan, AnalysisError> {
+        let execution = self.plan_of(&create.name).map_or(Execution::Epochs, |plan| plan.execution);
+        self.plan_with(create, self.settings_of(&create.name), execution)
+    }
+
+    fn plan_with(
         &self,
         create: &CreateView,
         settings: QuerySettings,
+        execution: Execution,
     ) -> Result<ViewPlan, AnalysisError> {
         let partitions = |source: &Source| {
             let actual = self.partition_counts.as_ref().and_then(|count| count(&source.topic.name));
@@ -75,7 +86,7 @@ impl Session {
         };
         let budget = PlanningBudget::start(self.client.clone());
         let scope = PlanningScope { catalog: &self.future_catalog(), functions: &self.functions, settings };
-        view_plan(create, scope, &partitions, &budget)
+        view_plan(create, scope, execution, &partitions, &budget)
     }
 
     pub(crate) fn query_settings(&self) -> QuerySettings {
@@ -112,7 +123,7 @@ impl Session {
             None => {}
         }
         let is_new = stored.is_none();
-        let plan = stored.map_or_else(|| self.plan(create, self.query_settings()).map(Arc::new), Ok)?;
+        let plan = stored.map_or_else(|| self.plan(create).map(Arc::new), Ok)?;
         let definition = definition_of(text, &plan);
         let query = self.view_query(create, plan)?;
         let sink = query.sink.clone();
@@ -171,7 +182,7 @@ impl Session {
         else {
             return None;
         };
-        self.plan(&create, self.query_settings()).ok().map(|_| HINT)
+        self.plan(&create).ok().map(|_| HINT)
     }
 }
 

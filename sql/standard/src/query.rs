@@ -283,7 +283,7 @@ impl QueryStart<'_> {
 
     async fn started(&self, plan: LogicalPlan) -> Result<SendableRecordBatchStream> {
         let state = self.context.state();
-        let optimized = self.budget.optimize(plan, &state)?;
+        let optimized = crate::row_seek::with_first_rows(self.budget.optimize(plan, &state)?)?;
         let physical = state.query_planner().create_physical_plan(&optimized, &state).await?;
         execute_stream(physical, state.task_ctx())
     }

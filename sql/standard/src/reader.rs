@@ -9,6 +9,8 @@ use tidemill_sql_ksql::ast::Query;
 use tidemill_sql_ksql::engine::{AnswerRow, QueryError};
 use tokio::sync::mpsc;
 
+use crate::row_seek::RowSeek;
+
 /// An offset for each partition.
 pub type Offsets = BTreeMap<TopicPartition, i64>;
 /// The offset range to read from each partition.
@@ -16,11 +18,11 @@ pub type Ranges = BTreeMap<TopicPartition, Range<i64>>;
 
 /// Reads streams and tables through pull queries. All methods block, so they are called on the blocking pool.
 pub trait SourceReader: fmt::Debug + Send + Sync {
-    /// Returns the current rows of a table, from all servers.
+    /// Returns the current rows of a table, from all servers. It may omit those that `seek` excludes.
     ///
     /// # Errors
     /// [`QueryError`] if the source cannot be read.
-    fn table_rows(&self, query: &Query) -> Result<mpsc::Receiver<AnswerRow>, QueryError>;
+    fn table_rows(&self, query: &Query, seek: &RowSeek) -> Result<mpsc::Receiver<AnswerRow>, QueryError>;
 
     /// Returns the rows of a stream in these offset ranges. Partitions without a range are not read.
     ///

@@ -1,14 +1,16 @@
 //! Exposes a stream or table to DataFusion as a `TableProvider` that streams record batches.
 
+use std::any::Any;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
+use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
+use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableScan, TableType};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
@@ -22,6 +24,7 @@ use tokio::sync::mpsc;
 
 use super::pushdown::{ColumnPredicate, pull_query};
 use super::reader::{Offsets, SourceReader};
+use super::row_seek::{ColumnCondition, FirstRows, RowSeek, is_seekable};
 use super::statement::StandardQuery;
 use super::{columns, table_state, topic_scan};
 
@@ -29,7 +32,7 @@ use super::{columns, table_state, topic_scan};
 const ROWS: usize = 1_000;
 
 /// A stream or table in one batch query.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct SourceTable {
     source: Arc<Source>,
     columns: Vec<Column>,
@@ -37,6 +40,9 @@ pub(super) struct SourceTable {
     /// The end offsets of a stream's topic at the start of the query.
     ends: Offsets,
     reader: Arc<dyn SourceReader>,
+    /// The columns of a materialized view that it can seek by, and that the query sees as they are stored.
+    seekable: Vec<Column>,
+    first: Option<FirstRows>,
 }
 
 /// Returns the columns that a query sees: those of `*`, and the pseudocolumns that it names.
@@ -85,13 +91,33 @@ impl SourceTable {
         let is_stream = source.kind == SourceKind::Stream;
         let columns = source_columns(source, query);
         let ends = if is_stream { reader.ends(&source.topic.name)? } else { Offsets::new() };
+        let is_stored = |column: &&Column| {
+            source.schema.find(&column.name).is_some_and(|stored| stored.kind == column.kind)
+        };
+        let seekable =
+            columns.iter().filter(is_stored).filter(|column| source.is_view() && is_seekable(&column.kind));
         Ok(Self {
+            seekable: seekable.cloned().collect(),
+            first: None,
             source: Arc::clone(source),
             schema: schema(&columns),
             columns,
             ends,
             reader: Arc::clone(reader),
         })
+    }
+
+    /// Returns the scan of only the `first` rows that pass `filters`, if its source can tell which those are.
+    pub(super) fn limited_scan(scan: &TableScan, filters: &[&Expr], first: FirstRows) -> Option<TableScan> {
+        let provider = source_as_provider(&scan.source).ok()?;
+        let table = (&*provider as &dyn Any).downcast_ref::<Self>()?;
+        let has_column = table.seekable.iter().any(|column| column.name == first.column);
+        let are_pushed = filters.iter().all(|filter| scan.filters.contains(filter));
+        let are_exact =
+            scan.filters.iter().all(|filter| ColumnCondition::of(filter, &table.seekable).is_some());
+        let source = provider_as_source(Arc::new(Self { first: Some(first), ..table.clone() }));
+        (has_column && are_pushed && are_exact && scan.fetch.is_none())
+            .then(|| TableScan { source, ..scan.clone() })
     }
 
     /// A pull query sees a column as the `ksqldb` dialect does, so a filter is pushed down only if that is its stored form.
@@ -113,9 +139,12 @@ impl TableProvider for SourceTable {
     }
 
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> Result<Vec<TableProviderFilterPushDown>> {
-        let support = |filter: &&Expr| match self.predicate(filter) {
-            Some(_) => TableProviderFilterPushDown::Inexact,
-            None => TableProviderFilterPushDown::Unsupported,
+        let support = |filter: &&Expr| {
+            if self.predicate(filter).is_some() || ColumnCondition::of(filter, &self.seekable).is_some() {
+                TableProviderFilterPushDown::Inexact
+            } else {
+                TableProviderFilterPushDown::Unsupported
+            }
         };
         Ok(filters.iter().map(support).collect())
     }
@@ -141,7 +170,10 @@ impl TableProvider for SourceTable {
         // A stream needs no `LIMIT`: its scan stops when the receiver is dropped.
         let pushed = limit.filter(|_| self.source.kind == SourceKind::Table);
         let declared = |column: &Column| self.source.schema.find(&column.name).unwrap_or(column).kind.clone();
+        let conditions =
+            filters.iter().filter_map(|filter| ColumnCondition::of(filter, &self.seekable)).collect();
         let scan = SourceScan {
+            seek: RowSeek { conditions, first: self.first.clone() },
             declared: columns.iter().map(declared).collect(),
             query: pull_query(&self.source.name, &columns, &bounds, pushed),
             kinds: columns.into_iter().map(|column| column.kind).collect(),
@@ -160,6 +192,7 @@ impl TableProvider for SourceTable {
 #[derive(Debug, Clone)]
 struct SourceScan {
     query: Query,
+    seek: RowSeek,
     /// The types of the columns that `query` selects. `schema` may have fewer columns.
     kinds: Vec<SqlType>,
     /// The types that the rows arrive in. They differ from `kinds` if the `ksqldb` dialect reads exact types.
@@ -175,7 +208,7 @@ impl SourceScan {
     /// Starts the scan. It blocks.
     fn begin(&self) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
         if self.source.kind == SourceKind::Table {
-            return self.reader.table_rows(&self.query);
+            return self.reader.table_rows(&self.query, &self.seek);
         }
         let starts = self.reader.starts(&self.ends, topic_scan::start(&self.bounds, &self.source))?;
         self.reader.stream_rows(&self.query, topic_scan::ranges(&self.bounds, &starts, &self.ends))

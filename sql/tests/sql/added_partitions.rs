@@ -18,6 +18,18 @@ const TOTALS: &str = "CREATE MATERIALIZED VIEW v AS SELECT x, COUNT(*) AS n FROM
 const WINDOWS: &str = "CREATE MATERIALIZED VIEW v WITH (PARTITIONS=2, WATERMARK_DELAY='1 HOUR') AS
     SELECT x, COUNT(*) AS n FROM TUMBLE(t, ROWTIME, INTERVAL '36500' DAY) GROUP BY x, window_end;";
 
+/// The plan of a partitioned view depends on the partition counts of its sources.
+fn partitioned(view: &str) -> String {
+    match view.split_once("WITH (") {
+        Some((head, rest)) => format!("{head}WITH (EXECUTION='PARTITIONED', {rest}"),
+        None => view.replacen(" AS ", " WITH (EXECUTION='PARTITIONED') AS ", 1),
+    }
+}
+
+fn in_both_executions(view: &str) -> [String; 2] {
+    [view.to_owned(), partitioned(view)]
+}
+
 /// Writes the keys 1 to `count`, which all have the value `x`.
 fn write_rows(cluster: &Cluster, count: i32, x: i32) {
     let row = |id: i32| ProducerRecord::new("t").key(id.to_string()).value(json!({ "X": x }).to_string());
@@ -26,25 +38,28 @@ fn write_rows(cluster: &Cluster, count: i32, x: i32) {
 
 #[test]
 fn a_view_and_its_reader_follow_a_table_that_gains_partitions() {
-    let cluster = Cluster::start();
-    let server = cluster.plain_server("a");
-    server.execute(&format!("{TABLE} {TOTALS} CREATE MATERIALIZED VIEW w AS SELECT MAX(n) AS m FROM v;"));
-    write_rows(&cluster, 10, 1);
-    server.expect("SELECT * FROM w;", &json!([[10]]));
-    cluster.broker.add_partitions("t", 3);
-    write_rows(&cluster, 20, 2);
-    server.expect("SELECT * FROM w;", &json!([[20]]));
-    server.wait_for_views();
-    assert_eq!(server.rows_when_available("SELECT * FROM v;"), [json!([2, 20])]);
-    assert_eq!(server.rows_when_available("SELECT n FROM v WHERE x = 2;"), [json!([20])]);
+    for view in in_both_executions(TOTALS) {
+        let cluster = Cluster::start();
+        let server = cluster.plain_server("a");
+        server.execute(&format!("{TABLE} {view} CREATE MATERIALIZED VIEW w AS SELECT MAX(n) AS m FROM v;"));
+        write_rows(&cluster, 10, 1);
+        server.expect("SELECT * FROM w;", &json!([[10]]));
+        cluster.broker.add_partitions("t", 3);
+        write_rows(&cluster, 20, 2);
+        server.expect("SELECT * FROM w;", &json!([[20]]));
+        server.wait_for_views();
+        assert_eq!(server.rows_when_available("SELECT * FROM v;"), [json!([2, 20])]);
+        assert_eq!(server.rows_when_available("SELECT n FROM v WHERE x = 2;"), [json!([20])]);
+    }
 }
 
 #[test]
 fn a_view_that_is_refreshed_without_its_topic_adapts_to_the_new_one() {
+    let view = partitioned(TOTALS);
     let cluster = Cluster::start();
     cluster.broker.create_topic("t", 3);
     let server = cluster.plain_server("a");
-    server.execute(&format!("{} {TOTALS}", TABLE.replace(", PARTITIONS=1", "")));
+    server.execute(&format!("{} {view}", TABLE.replace(", PARTITIONS=1", "")));
     server.wait_for_view("RUNNING", "");
     cluster.broker.delete_topic("t");
     server.execute("REFRESH MATERIALIZED VIEW v;");
@@ -57,22 +72,25 @@ fn a_view_that_is_refreshed_without_its_topic_adapts_to_the_new_one() {
 
 #[test]
 fn a_view_with_watermarks_follows_a_stream_that_gains_partitions() {
-    let cluster = Cluster::start();
-    let server = cluster.plain_server("a");
-    server.execute(&format!("{STREAM} {WINDOWS}"));
-    write_rows(&cluster, 10, 1);
-    server.expect("SELECT x, n FROM v;", &json!([[1, 10]]));
-    cluster.broker.add_partitions("t", 3);
-    write_rows(&cluster, 20, 1);
-    server.wait_for_views();
-    server.expect("SELECT x, n FROM v;", &json!([[1, 30]]));
+    for view in in_both_executions(WINDOWS) {
+        let cluster = Cluster::start();
+        let server = cluster.plain_server("a");
+        server.execute(&format!("{STREAM} {view}"));
+        write_rows(&cluster, 10, 1);
+        server.expect("SELECT x, n FROM v;", &json!([[1, 10]]));
+        cluster.broker.add_partitions("t", 3);
+        write_rows(&cluster, 20, 1);
+        server.wait_for_views();
+        server.expect("SELECT x, n FROM v;", &json!([[1, 30]]));
+    }
 }
 
 #[test]
 fn a_view_whose_stream_has_expired_stops_until_it_is_refreshed() {
+    let view = partitioned(TOTALS);
     let cluster = Cluster::start();
     let server = cluster.plain_server("a");
-    server.execute(&format!("{STREAM} {TOTALS}"));
+    server.execute(&format!("{STREAM} {view}"));
     write_rows(&cluster, 10, 1);
     server.expect("SELECT * FROM v;", &json!([[1, 10]]));
     cluster.broker.expire_records("t");
@@ -121,10 +139,12 @@ fn a_view_with_state_in_its_source_tasks_follows_a_stream_that_gains_partitions(
 
 #[test]
 fn a_view_is_not_refreshed_from_a_topic_that_was_recreated_with_more_partitions() {
-    for source in [TABLE, STREAM] {
+    for (source, view) in
+        [(TABLE, TOTALS.to_owned()), (TABLE, partitioned(TOTALS)), (STREAM, partitioned(TOTALS))]
+    {
         let cluster = Cluster::start();
         let server = cluster.plain_server("a");
-        server.execute(&format!("{source} {TOTALS}"));
+        server.execute(&format!("{source} {view}"));
         write_rows(&cluster, 10, 1);
         server.expect("SELECT * FROM v;", &json!([[1, 10]]));
         cluster.broker.delete_topic("t");
@@ -158,9 +178,10 @@ fn a_row_stays_deleted_if_its_tombstone_in_another_partition_is_read_first() {
 
 #[test]
 fn a_view_with_watermarks_adapts_to_a_topic_with_fewer_partitions() {
+    let view = partitioned(WINDOWS);
     let cluster = Cluster::start();
     let server = cluster.plain_server("a");
-    server.execute(&format!("{} {WINDOWS}", STREAM.replace("PARTITIONS=1", "PARTITIONS=3")));
+    server.execute(&format!("{} {view}", STREAM.replace("PARTITIONS=1", "PARTITIONS=3")));
     cluster.broker.delete_topic("t");
     let refresh = server.execute("REFRESH MATERIALIZED VIEW v;");
     let outdated_id = &refresh[0]["commandStatus"]["queryId"];

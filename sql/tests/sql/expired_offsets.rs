@@ -16,6 +16,7 @@ const COMMANDS: &str = "_tidemill-sql-default_-commands";
 pub(crate) const STREAM: &str =
     "CREATE STREAM s (k STRING, v INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=2);";
 pub(crate) const VIEW: &str = "CREATE MATERIALIZED VIEW m AS SELECT k, SUM(v) AS total FROM s GROUP BY k;";
+pub(crate) const PARTITIONED_VIEW: &str = "CREATE MATERIALIZED VIEW m WITH (EXECUTION='PARTITIONED') AS SELECT k, SUM(v) AS total FROM s GROUP BY k;";
 const COPY: &str = "CREATE STREAM c AS SELECT v FROM s;";
 /// Another server, or the refresh of a view that cannot start, waits for the session of a static member to time out.
 pub(crate) const DYNAMIC_MEMBERSHIP: (&str, &str) = ("ksql.streams.tidemill.static.membership", "false");
@@ -170,9 +171,9 @@ fn view_without_an_offset_backup_warns_when_resumed_with_skip() {
 }
 
 /// Leaves a view with the total 3 whose backup covers only the first record, as a rollback to an earlier release does.
-fn stop_with_outdated_backup(cluster: &Cluster, guarantee: &str) {
+fn stop_with_outdated_backup(cluster: &Cluster, guarantee: &str, view: &str) {
     let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
-    server.execute(&format!("{STREAM} SET 'processing.guarantee'='{guarantee}'; {VIEW}"));
+    server.execute(&format!("{STREAM} SET 'processing.guarantee'='{guarantee}'; {view}"));
     write(cluster, 0, 1);
     server.expect("SELECT total FROM m;", &json!([[1]]));
     server.stop();
@@ -208,7 +209,7 @@ fn read_backup(cluster: &Cluster) -> Vec<ProducerRecord> {
 fn a_view_with_an_outdated_backup_stops_until_it_is_refreshed() {
     for guarantee in ["at_least_once", "exactly_once_v2"] {
         let cluster = Cluster::start();
-        stop_with_outdated_backup(&cluster, guarantee);
+        stop_with_outdated_backup(&cluster, guarantee, VIEW);
         cluster.broker.expire_groups();
         let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
         server.wait_for_view("ERROR", "their backup is older than");
@@ -221,7 +222,7 @@ fn a_view_with_an_outdated_backup_stops_until_it_is_refreshed() {
 #[test]
 fn a_view_with_an_outdated_backup_stops_if_only_its_source_offsets_are_reset() {
     let cluster = Cluster::start();
-    stop_with_outdated_backup(&cluster, "exactly_once_v2");
+    stop_with_outdated_backup(&cluster, "exactly_once_v2", PARTITIONED_VIEW);
     cluster.broker.expire_groups();
     let offsets = [(TopicPartition::new("s", 0), OffsetAndMetadata::new(2))].into();
     cluster.broker.admin().alter_group_offsets(VIEW_GROUP, &offsets).unwrap();
@@ -231,7 +232,7 @@ fn a_view_with_an_outdated_backup_stops_if_only_its_source_offsets_are_reset() {
 #[test]
 fn a_start_brings_an_outdated_backup_up_to_date() {
     let cluster = Cluster::start();
-    stop_with_outdated_backup(&cluster, "exactly_once_v2");
+    stop_with_outdated_backup(&cluster, "exactly_once_v2", VIEW);
     let server = cluster.plain_server("a");
     server.expect("SELECT total FROM m;", &json!([[3]]));
     stop_until_offsets_expire(&cluster, server);

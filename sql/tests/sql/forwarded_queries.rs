@@ -36,9 +36,10 @@ fn lap(id: i64) -> Json {
 /// Creates `V` as a `TABLE` or a `MATERIALIZED VIEW`, and waits until each server holds some of its rows.
 fn share_laps(cluster: &Cluster, kind: &str, servers: [&Server; 2]) {
     let columns = COLUMNS.map(|(name, sql_type)| format!("{name} {sql_type}")).join(", ");
+    let execution = if kind == "TABLE" { "" } else { ", EXECUTION='PARTITIONED'" };
     servers[0].execute(&format!(
         "CREATE TABLE LAPS (ID INT PRIMARY KEY, {columns}) WITH (KAFKA_TOPIC='laps', FORMAT='JSON', PARTITIONS=4);
-         CREATE {kind} V WITH (KAFKA_TOPIC='V') AS SELECT * FROM LAPS;"
+         CREATE {kind} V WITH (KAFKA_TOPIC='V'{execution}) AS SELECT * FROM LAPS;"
     ));
     cluster.write_all(
         (1..=KEYS).map(|id| ProducerRecord::new("laps").key(id.to_string()).value(lap(id).to_string())),

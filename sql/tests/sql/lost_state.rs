@@ -5,15 +5,18 @@ use tidemill_client::{ProducerRecord, TopicPartition};
 
 use crate::cluster::Cluster;
 use crate::expired_offsets::{
-    BACKUP, DYNAMIC_MEMBERSHIP, STREAM, VIEW, delete_topics, explain_first_query, log_earlier_commands, write,
+    BACKUP, DYNAMIC_MEMBERSHIP, PARTITIONED_VIEW, STREAM, VIEW, delete_topics, explain_first_query,
+    log_earlier_commands, write,
 };
 
 #[test]
 fn a_view_whose_state_is_deleted_stops_until_it_is_refreshed() {
-    for suffix in ["-changelog", "-repartition"] {
+    for (view, suffix) in
+        [(VIEW, "-changelog"), (PARTITIONED_VIEW, "-changelog"), (PARTITIONED_VIEW, "-repartition")]
+    {
         let cluster = Cluster::start();
         let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
-        server.execute(&format!("{STREAM} {VIEW}"));
+        server.execute(&format!("{STREAM} {view}"));
         write(&cluster, 0, 1);
         server.expect("SELECT total FROM m;", &json!([[1]]));
         server.wait_for_views();
@@ -114,10 +117,12 @@ fn a_table_warns_if_its_changelog_was_created_again_before_an_upgrade() {
 
 #[test]
 fn a_view_stops_if_an_internal_topic_was_created_again_while_no_server_ran() {
-    for (suffix, policy) in [("-rows-changelog", "compact"), ("-repartition", "delete")] {
+    for (view, suffix, policy) in
+        [(VIEW, "-rows-changelog", "compact"), (PARTITIONED_VIEW, "-repartition", "delete")]
+    {
         let cluster = Cluster::start();
         let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
-        server.execute(&format!("{STREAM} {VIEW}"));
+        server.execute(&format!("{STREAM} {view}"));
         write(&cluster, 0, 1);
         server.expect("SELECT total FROM m;", &json!([[1]]));
         server.stop();

@@ -15,11 +15,15 @@ use tidemill_sql_ksql::parser::{find_word, parse_duration};
 use tidemill_sql_ksql::plan::{Node, Step};
 use tidemill_sql_standard::{PlanningBudget, QuerySettings, StandardQuery, UserFunctions};
 
-use crate::plan::ViewPlan;
+use crate::plan::{Execution, ViewPlan};
 use crate::{View, ViewOptions, plan_view, shared_topics};
 
 /// The `WITH` properties that only views have, with their descriptions for the SQL reference.
 pub const PROPERTIES_OF_VIEWS: &[(&str, &str)] = &[
+    (
+        "EXECUTION",
+        "`'EPOCHS'` runs the view on one server, and shows only whole transactions; `'PARTITIONED'` spreads it over servers, and is eventually consistent; default: `'EPOCHS'`, unless it has a temporal join",
+    ),
     (
         "WATERMARK_DELAY",
         "how far a stream record may be behind the latest event time of its partition, such as `'10 SECONDS'`; later ones are dropped; default: no watermark",
@@ -84,6 +88,15 @@ impl ViewProperties {
         self.0.get(name).map(read).transpose()
     }
 
+    fn execution(&self) -> Result<Option<Execution>, AnalysisError> {
+        let named = |text: &str| {
+            [Execution::Epochs, Execution::Partitioned]
+                .into_iter()
+                .find(|known| known.name().eq_ignore_ascii_case(text))
+        };
+        self.get("EXECUTION", "'EPOCHS' or 'PARTITIONED'", named)
+    }
+
     fn options(&self, source_partitions: BTreeMap<Arc<str>, i32>) -> Result<ViewOptions, AnalysisError> {
         let duration = |name| self.get(name, "a duration such as '10 SECONDS'", parse_duration);
         let partitions = self.get("PARTITIONS", "from 1 to 10000", |text| {
@@ -93,6 +106,7 @@ impl ViewProperties {
             |text: &str| ["CHANGES", "FINAL"].iter().position(|known| known.eq_ignore_ascii_case(text));
         let options = ViewOptions {
             column_names: Vec::new(),
+            execution: Execution::default(),
             partitions: partitions.or(source_partitions.values().copied().max()).unwrap_or(1),
             source_partitions,
             watermark_delay: duration("WATERMARK_DELAY")?,
@@ -162,17 +176,18 @@ pub struct PlanningScope<'a> {
     pub settings: QuerySettings,
 }
 
-/// Plans a new view. `partitions` returns the partition count of a source.
+/// Plans a new view, which has `execution` unless it names another. `partitions` returns the partition count of a source.
 pub fn view_plan(
     create: &CreateView,
     scope: PlanningScope<'_>,
+    execution: Execution,
     partitions: &dyn Fn(&Source) -> i32,
     budget: &PlanningBudget,
 ) -> Result<ViewPlan, AnalysisError> {
     let at = |word: Option<&str>, message: String| error_in(create, word, message);
     let PlanningScope { catalog, functions, settings } = scope;
     let catalog = &catalog.in_dialect(settings.dialect);
-    let query = read_query(create, settings, catalog)?;
+    let query = read_query(create, settings.clone(), catalog)?;
     let sources = query.sources.iter().filter_map(|name| catalog.source(name));
     let counts: BTreeMap<Arc<str>, i32> =
         sources.map(|source| (Arc::clone(&source.name), partitions(source))).collect();
@@ -181,12 +196,26 @@ pub fn view_plan(
             return Err(at(Some(&shared.second.name), message));
         }
     }
-    let options = ViewOptions {
+    let properties = ViewProperties::new(&create.properties)?;
+    let demanded = properties.execution()?;
+    let mut options = ViewOptions {
         column_names: create.columns.clone(),
-        ..ViewProperties::new(&create.properties)?.options(counts)?
+        execution: demanded.unwrap_or(execution),
+        ..properties.options(counts)?
     };
-    let plan = plan_view(query, catalog, functions, &options, budget)
-        .map_err(|error| at(error.word.as_deref(), error.message))?;
+    let planned = |query, options: &ViewOptions| {
+        plan_view(query, catalog, functions, options, budget)
+            .map_err(|error| at(error.word.as_deref(), error.message))
+    };
+    let mut plan = planned(query, &options)?;
+    // The table of a temporal join needs tasks of its own.
+    if plan.has_temporal_join() && !options.execution.is_partitioned() {
+        if demanded.is_some() {
+            return Err(at(Some("SYSTEM_TIME"), "a temporal join needs EXECUTION='PARTITIONED'".to_owned()));
+        }
+        options.execution = Execution::Partitioned;
+        plan = planned(read_query(create, settings, catalog)?, &options)?;
+    }
     // A server would refresh such a view without end.
     debug_assert!(
         options
@@ -233,7 +262,8 @@ pub fn view_query(
     }
     let sink = table(create, &plan, &sources, defaults)?;
     let names = sources.keys().cloned().collect();
-    let step = Step::View(Arc::new(View { plan, sources, functions: functions.clone() }));
+    let step =
+        Step::View(Arc::new(View { plan, sources, functions: functions.clone(), indexes: Vec::new() }));
     let plan = Node {
         step,
         schema: sink.schema.clone(),

@@ -5,7 +5,9 @@ use std::fmt::Write as _;
 use tidemill_sql_postgres::internal;
 
 use super::operators::TOMBSTONE_RETENTION_DAYS;
-use super::plan::{AggregateFunction, Deadline, Field, Node, Operator, Ordering, Reach, Side, ViewPlan};
+use super::plan::{
+    AggregateFunction, Deadline, Field, Node, Operator, Ordering, Reach, Side, TimeFilter, ViewPlan,
+};
 use super::scalar::{Function, Scalar};
 
 /// Formats an expression with the names of its columns.
@@ -63,7 +65,9 @@ impl ViewPlan {
         let key =
             self.key.as_ref().map_or("generated".to_owned(), |key| names(&self.fields, key.iter().copied()));
         let state = if self.only_appends() { "" } else { "; state: every row" };
-        let mut lines = format!("Result {}, key {key}{state}\n", names(&self.fields, 0..self.fields.len()));
+        let execution = if self.execution.is_partitioned() { "" } else { "; in epochs" };
+        let mut lines =
+            format!("Result {}, key {key}{state}{execution}\n", names(&self.fields, 0..self.fields.len()));
         for (id, node) in self.nodes.iter().enumerate().rev() {
             let inputs: String = node.inputs.iter().map(|input| format!(" <- #{input}")).collect();
             let state = self.state(node).map_or_else(String::new, |state| format!("; state: {state}"));
@@ -84,6 +88,14 @@ impl ViewPlan {
                 format!("Watermark delay {delay_ms} ms, idle timeout {idle_timeout_ms} ms")
             }
             Operator::Expire { ttl_ms, .. } => format!("Expire after {ttl_ms} ms"),
+            Operator::TimeFilter(filter) => {
+                let order = if filter.keeps_greater { ">" } else { "<" };
+                let equality = if filter.keeps_equal { "=" } else { "" };
+                let bound = text(&filter.bound, &TimeFilter::clock_fields());
+                let exemption =
+                    filter.exemption.map_or_else(String::new, |column| format!(" OR {}", input[column].name));
+                format!("Time filter {} {order}{equality} {bound}{exemption}", input[filter.value].name)
+            }
             Operator::Latest { key_count } => format!("Latest by {}", names(&input, 0..*key_count)),
             Operator::Values { rows } => format!("Values, {} rows", rows.len()),
             Operator::Filter { condition } => format!("Filter {}", text(condition, &input)),
@@ -175,6 +187,7 @@ impl ViewPlan {
                 };
                 (content, std::slice::from_ref(deadline))
             }
+            Operator::TimeFilter(_) => ("all rows", &[None]),
             Operator::Join(join) => ("all rows of both inputs", &join.deadlines),
             Operator::Sessions(sessions) => ("one row per session", std::slice::from_ref(&sessions.deadline)),
             Operator::TopN { ordering, .. } | Operator::SmallTopN { ordering, .. }

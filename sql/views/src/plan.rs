@@ -21,7 +21,9 @@ pub struct ViewPlan {
     /// A refresh plans the query with the same settings.
     #[serde(flatten)]
     pub settings: QuerySettings,
-    /// The partition count of every repartition topic.
+    #[serde(default, skip_serializing_if = "Execution::is_partitioned")]
+    pub execution: Execution,
+    /// The partition count of every repartition topic, and by default that of the view's topic.
     pub partitions: i32,
     /// Inputs come before their readers. The last node computes the result.
     pub nodes: Vec<Node>,
@@ -33,6 +35,32 @@ pub struct ViewPlan {
     pub plain_views: BTreeMap<Arc<str>, Arc<str>>,
 }
 
+/// How the operators of a view are spread over tasks.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Execution {
+    /// Each partition has a task, and repartition topics connect the tasks. Plans before version 8 have only this.
+    #[default]
+    Partitioned,
+    /// One task reads all partitions, and commits at the cuts of its input.
+    Epochs,
+}
+
+impl Execution {
+    pub fn is_partitioned(&self) -> bool {
+        *self == Self::Partitioned
+    }
+
+    /// Returns the value of the property `EXECUTION`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Partitioned => "PARTITIONED",
+            Self::Epochs => "EPOCHS",
+        }
+    }
+}
+
 impl ViewPlan {
     /// Version 4 has the fields of version 3, and the corrected results that `earlier_plans` lists. Its `Latest` also
     /// stores tombstones.
@@ -40,9 +68,11 @@ impl ViewPlan {
     /// Version 5 adds the `postgres` dialect (`settings`, exact types and `Function::Postgres`), and the function that
     /// compares the intervals of the other dialect. Version 6 adds temporal joins and `plain_views`, and version 7 the
     /// type `varchar`.
-    pub const VERSION: u32 = 7;
+    pub const PARTITIONED_VERSION: u32 = 7;
+    /// Version 8 adds the execution in epochs, and `TimeFilter`.
+    pub const VERSION: u32 = 8;
 
-    /// Returns the version of a new plan: 4 if that has its features, so that older servers can run it.
+    /// Returns the version of a new plan: the first of 4, 7 and 8 that has its features, so that older servers can run it.
     pub(crate) fn required_version(&self) -> u32 {
         let interval_length = Function::Named(INTERVAL_LENGTH.to_owned());
         let mut expressions = self.nodes.iter().flat_map(|node| node.operator.expressions());
@@ -50,7 +80,16 @@ impl ViewPlan {
             || self.has_temporal_join()
             || !self.plain_views.is_empty()
             || expressions.any(|scalar| scalar.calls(&interval_length) || scalar.calls_postgres());
-        if has_later_features { Self::VERSION } else { Self::KSQLDB_VERSION }
+        match self.execution {
+            Execution::Epochs => Self::VERSION,
+            Execution::Partitioned
+                if self.nodes.iter().any(|node| matches!(node.operator, Operator::TimeFilter(_))) =>
+            {
+                Self::VERSION
+            }
+            Execution::Partitioned if has_later_features => Self::PARTITIONED_VERSION,
+            Execution::Partitioned => Self::KSQLDB_VERSION,
+        }
     }
 
     /// Returns whether the result depends on when its input was read, so that it cannot be computed again.
@@ -58,8 +97,8 @@ impl ViewPlan {
         self.nodes.iter().any(|node| matches!(node.operator, Operator::TemporalJoin(_)))
     }
 
-    /// Returns whether a `Latest` node stores tombstones. Without an exchange before it, its table has one partition. The
-    /// release of an earlier plan would read a stored tombstone as a row.
+    /// Returns whether a `Latest` node stores tombstones because of the exchange before it. The release of an earlier plan
+    /// would read a stored tombstone as a row.
     pub(super) fn keeps_tombstones(&self, latest: &Node) -> bool {
         let has_exchange = matches!(self.nodes[latest.inputs[0]].operator, Operator::Exchange { .. });
         has_exchange && self.version > earlier_plans::LAST_VERSION
@@ -128,6 +167,7 @@ pub enum Operator {
         time: usize,
         ttl_ms: i64,
     },
+    TimeFilter(TimeFilter),
     /// Turns the upserts of a table scan into changes. The key is the first columns.
     Latest {
         key_count: usize,
@@ -207,6 +247,25 @@ impl Operator {
             Self::Join(join) | Self::TemporalJoin(join) => join.condition.iter().collect(),
             _ => Vec::new(),
         }
+    }
+}
+
+/// Keeps the rows whose value is on one side of a bound that depends on the current time.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct TimeFilter {
+    pub value: usize,
+    /// If not, it keeps the smaller values.
+    pub(crate) keeps_greater: bool,
+    pub(crate) keeps_equal: bool,
+    /// An expression over [`Self::clock_fields`], with the type of the value.
+    pub bound: Scalar,
+    /// A row that is true in this column always passes.
+    pub exemption: Option<usize>,
+}
+
+impl TimeFilter {
+    pub(crate) fn clock_fields() -> [Field; 1] {
+        [Field { name: "now()".into(), kind: SqlType::TIMESTAMPTZ }]
     }
 }
 

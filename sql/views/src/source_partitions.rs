@@ -9,6 +9,9 @@ impl ViewPlan {
     /// exchange before the operators that combine rows, so a second task would compute a second result. An exchange
     /// that passes watermarks waits for a fixed number of tasks.
     pub fn required_partitions_of(&self, source: &str) -> Option<i32> {
+        if !self.execution.is_partitioned() {
+            return None;
+        }
         let mut is_in_source_task: Vec<bool> = Vec::with_capacity(self.nodes.len());
         for node in &self.nodes {
             let reads_source_task = node.inputs.iter().any(|input| is_in_source_task[*input]);
@@ -31,6 +34,7 @@ fn combines_rows(operator: &Operator) -> bool {
         Operator::Scan(_)
         | Operator::Watermark { .. }
         | Operator::Expire { .. }
+        | Operator::TimeFilter(_)
         | Operator::ReadProgress
         | Operator::Values { .. }
         | Operator::Filter { .. }

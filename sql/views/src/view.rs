@@ -9,6 +9,7 @@ use tidemill_sql_ksql::engine::{Flow, Lowering, LoweringError};
 use tidemill_sql_ksql::plan::{Node, Step, ViewStep};
 use tidemill_sql_standard::UserFunctions;
 
+use super::ordered_rows::ViewIndex;
 use super::plan::ViewPlan;
 use super::topology;
 
@@ -18,6 +19,7 @@ pub struct View {
     pub plan: Arc<ViewPlan>,
     pub sources: BTreeMap<Arc<str>, Arc<Source>>,
     pub functions: UserFunctions,
+    pub indexes: Vec<ViewIndex>,
 }
 
 impl View {
@@ -34,7 +36,8 @@ impl ViewStep for View {
     }
 
     fn explain(&self) -> String {
-        self.plan.explain()
+        let line = |index: &ViewIndex| format!("Index {} [{}]\n", index.name, index.columns.join(", "));
+        self.indexes.iter().map(line).chain([self.plan.explain()]).collect()
     }
 
     fn lower(&self, lowering: &Lowering, node: &Node) -> Result<Flow, LoweringError> {

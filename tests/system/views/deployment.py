@@ -71,17 +71,18 @@ class SqlServer(Server):
 class Deployment(ServerGroup):
     """A broker, SQL servers, and a producer whose partitioner is not the Java client's.
 
-    `dialect` is that of the Postgres port; None keeps its default. All other settings have theirs.
+    `dialect` is that of the Postgres port; None keeps its default. `partitions` is that of new topics. All other settings have theirs.
     """
 
-    def __init__(self, servers=1, options=(), stored=None, has_registry=False, dialect="ksqldb"):
+    def __init__(self, servers=1, options=(), stored=None, has_registry=False, dialect="ksqldb", partitions=1):
         super().__init__("views")
         if dialect:
             options = [*options, f"-Xtidemill.postgres.dialect={dialect}"]
         if stored:
             output_of("tar", "-xzf", stored, "-C", self.directory)
         # Each view has a consumer group, whose first rebalance would take 3 s.
-        settings = ["listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=log", "group.initial.rebalance.delay.ms=0"]
+        settings = ["group.initial.rebalance.delay.ms=0", "log.dirs=log", f"num.partitions={partitions}"]
+        settings.append(f"listeners=PLAINTEXT://127.0.0.1:{free_port()}")
         self.broker = self.start("broker", [TIDEMILL, "broker", *(f"-X{setting}" for setting in settings)])
         bootstrap = self.broker.addresses["kafka"]
         if has_registry:

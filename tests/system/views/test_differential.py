@@ -1,7 +1,8 @@
 """Compares views of generated queries with Postgres, under generated inserts, updates and deletes.
 
 A seed determines a round: its queries, its history, 1 or 4 partitions, and whether a server is killed. Each run of 4 seeds has all
-combinations. SEED is the first seed (0), and ROUNDS the number of rounds (4). Part of the history precedes the views, so every view backfills.
+combinations. Views alternate between the executions, unless EXECUTION names one. SEED is the first seed (0), and ROUNDS the number of
+rounds (4). Part of the history precedes the views, so every view backfills.
 """
 
 import os
@@ -18,6 +19,7 @@ from system.views.oracle import Source, differences
 
 QUERIES_PER_ROUND = 25
 MAX_RESULT_ROWS = 500
+EXECUTIONS = os.environ.get("EXECUTION", "EPOCHS PARTITIONED").split()
 COLUMNS = "a INT, b INT, s VARCHAR"
 
 
@@ -67,8 +69,9 @@ class Round:
                 continue
             if not 0 < rows <= MAX_RESULT_ROWS:
                 continue
+            execution = EXECUTIONS[len(self.queries) % len(EXECUTIONS)]
             try:
-                self.deployment.sql.execute(f"CREATE MATERIALIZED VIEW {name} AS {query}")
+                self.deployment.sql.execute(f"CREATE MATERIALIZED VIEW {name} WITH (EXECUTION='{execution}') AS {query}")
             except psycopg.Error as error:
                 self.problems.append(f"seed {self.seed}: rejected: {error}\n    {query}")
                 continue

@@ -13,7 +13,7 @@ REJECTED = [
     ("SELECT a, COUNT(*) AS n FROM t\n  GROUP BY ROLLUP (a)", r"Line: 2, Col: 12: .*do not support GROUPING SETS"),
     ("WITH RECURSIVE r AS (SELECT a FROM t UNION ALL SELECT a + 1 FROM r) SELECT * FROM r", r"Line: 1, Col: 38: .*WITH RECURSIVE"),
     ("SELECT a, RANDOM() AS r FROM t", r"Line: 1, Col: 43: .*RANDOM, whose result changes"),
-    ("SELECT a, NOW() AS r FROM t", r"Line: 1, Col: 43: .*NOW, whose result changes"),
+    ("SELECT a, NOW() AS r FROM t", r"Line: 1, Col: 43: .*NOW in this position"),
     ("SELECT a, UUID() AS r FROM t", r"Line: 1, Col: 43: .*UUID, whose result changes"),
     ("SELECT LATEST_BY_OFFSET(a) AS a FROM t", r"Line: 1, Col: 40: .*order of arrival"),
     ("SELECT missing FROM t", r"Line: 1, Col: 40: .*MISSING"),

@@ -4,6 +4,7 @@ WRITE_FIXTURE=NAME writes stored/corrections/NAME.tar.gz with the current binary
 """
 
 import json
+import re
 import unittest
 from decimal import Decimal
 from pathlib import Path
@@ -61,10 +62,10 @@ class StoredCorrections(unittest.TestCase):
                 sql.execute("INSERT INTO e VALUES ('2020-01-01'), ('2200-01-01'), ('2200-01-02'), ('2020-01-03')")
                 expect(sql, "SELECT * FROM timely", [(4,)])
 
-    def test_only_a_view_that_compares_intervals_has_the_latest_version(self):
+    def test_a_partitioned_view_has_the_earliest_version_with_its_features(self):
         with Deployment() as deployment:
             for statement in SCRIPT[:4]:
-                deployment.sql.execute(statement)
+                deployment.sql.execute(re.sub(r"(MATERIALIZED VIEW \w+)", r"\1 WITH (EXECUTION='PARTITIONED')", statement))
             consume = [TIDEMILL, "consume", COMMANDS, "--bootstrap-server", deployment.broker.addresses["kafka"]]
             commands = map(json.loads, output_of(*consume, "--from-beginning", "--raw").splitlines())
             versions = [(command["version"], command["plan"]["version"]) for command in commands if command.get("plan")]

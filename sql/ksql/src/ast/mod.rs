@@ -21,6 +21,7 @@ pub use names::name_suggestion;
 pub(crate) use query::{AliasedSource, JoinWithin, JoinedSource, WindowClause, WindowKind};
 pub use query::{Emit, JoinKind, Query, SelectItem};
 pub use statement::{
-    AssertSchema, AssertTopic, ColumnConstraint, ColumnDefinition, CreateSource, CreateSourceAs, CreateView,
-    InsertValues, Pause, PrintTopic, Properties, Shown, SourceKind, Statement, TableOrigin, TableRules,
+    AssertSchema, AssertTopic, ColumnConstraint, ColumnDefinition, CreateIndex, CreateSource, CreateSourceAs,
+    CreateView, InsertValues, Pause, PrintTopic, Properties, Shown, SourceKind, Statement, TableOrigin,
+    TableRules,
 };

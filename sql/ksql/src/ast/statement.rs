@@ -29,11 +29,16 @@ pub enum Statement {
     CreateView(CreateView),
     /// `CREATE VIEW`, which has no properties.
     CreatePlainView(CreateView),
-    /// `DROP VIEW`
+    CreateIndex(CreateIndex),
+    DropIndex {
+        name: Arc<str>,
+        if_exists: bool,
+    },
     RenamePlainView {
         name: Arc<str>,
         new_name: Arc<str>,
     },
+    /// `DROP VIEW`
     DropPlainView {
         name: Arc<str>,
         if_exists: bool,
@@ -206,6 +211,17 @@ pub struct CreateSourceAs {
     pub if_not_exists: bool,
     pub properties: Properties,
     pub query: Query,
+}
+
+/// `CREATE INDEX`
+#[derive(Debug, Clone, PartialEq)]
+pub struct CreateIndex {
+    pub name: Option<Arc<str>>,
+    pub if_not_exists: bool,
+    pub view: Arc<str>,
+    /// The position of the name of the view.
+    pub span: Span,
+    pub columns: Vec<Arc<str>>,
 }
 
 /// `CREATE MATERIALIZED VIEW` or `CREATE VIEW`

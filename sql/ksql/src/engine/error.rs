@@ -126,6 +126,20 @@ pub enum QueryError {
     MaintainerFailing { name: String, error: String },
     #[error("table `{name}` is being restored; retry the query later")]
     Restoring { name: String },
+    #[error(
+        "view `{name}` is backfilling and has no complete result yet{cause}; retry the query later, or raise tidemill.read.timeout.ms"
+    )]
+    Backfilling { name: String, cause: String },
+    #[error(
+        "view `{name}` has not reached the demanded state within {timeout_ms} ms{cause}; retry the query later, or raise tidemill.read.timeout.ms"
+    )]
+    EpochTimeout { name: String, timeout_ms: u128, cause: String },
+    #[error(
+        "a read cannot wait for view `{name}`, which has partitioned execution; unset tidemill.read.min.lsn and tidemill.read.your.writes, or replace the view"
+    )]
+    CannotWait { name: String },
+    #[error("{key} must be an LSN such as 16/B374D848, not '{text}'")]
+    InvalidLsn { key: &'static str, text: String },
     #[error("the client has disconnected")]
     Abandoned,
     #[error("cannot read table `{name}` from its topic: {reason}")]

@@ -28,6 +28,11 @@ impl Key {
         Self { columns: Some(columns.into()), ..Self::NULL }
     }
 
+    /// Returns the values of the key, of which a null key has none.
+    pub fn values(&self) -> &[Value] {
+        self.columns.as_deref().unwrap_or_default()
+    }
+
     pub(super) const NULL: Self =
         Self { columns: None, window: None, problem: None, original_partition: None };
 

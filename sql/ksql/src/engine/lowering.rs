@@ -195,7 +195,9 @@ impl Lowering {
 
     fn source(&self, source: &Source) -> Result<Flow, LoweringError> {
         let warning = Some(spread_warning(source));
-        let stream = source::read(self, source, &self.needed, RecordTime::Event, warning)?;
+        // The stored rows of change events have all columns, which a replacement of the query may need.
+        let needed = if source.has_change_events() { &Needed::Whole } else { &self.needed };
+        let stream = source::read(self, source, needed, RecordTime::Event, warning)?;
         Ok(match source.kind {
             SourceKind::Stream => Flow::Stream(stream),
             SourceKind::Table => Flow::Table(stream.to_table(Materialized::with(RowSerde))),

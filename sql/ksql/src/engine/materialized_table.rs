@@ -7,16 +7,19 @@ use std::collections::BTreeSet;
 use std::iter::Peekable;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use tidemill_client::murmur2_partition;
 use tidemill_sql_core::schema::Column;
 use tidemill_sql_core::value::{Row, Value};
 use tidemill_streams::serde::Serde;
 use tidemill_streams::{
-    Application, Data, ReadOnlyKeyValueStore, StateError, StoreEntry, StoreScan, Window, Windowed,
+    Application, Data, ReadOnlyKeyValueStore, StateError, StoreEntry, StoreScan, StoreSnapshot, Window,
+    Windowed,
 };
 
 use super::QueryError;
 use super::key::{Key, KeySerde};
+use super::ordered_rows::{OrderedRows, WantedRows};
 use super::ranges::{KeyRange, OrderedKey};
 use crate::ast::{Expression, WindowClause, WindowKind};
 use crate::plan::Aggregation;
@@ -34,6 +37,7 @@ type GroupResult = Arc<dyn Fn(&Vec<Value>, Option<Window>) -> Row + Send + Sync>
 #[derive(Clone)]
 enum StoreContents {
     Rows,
+    Ordered(Arc<dyn OrderedRows>),
     Groups(GroupResult),
     Windows(GroupResult),
     Sessions(GroupResult),
@@ -51,12 +55,32 @@ pub struct MaterializedTable {
     steps: Vec<RowTransform>,
 }
 
+/// The state of a store that a pull query reads on this server.
+#[derive(Clone)]
+pub enum TableState {
+    LastCommit,
+    /// The state of a view at an epoch, and any description of the rows that are needed.
+    Snapshot {
+        snapshot: Arc<StoreSnapshot>,
+        seek: Option<String>,
+    },
+    /// The view has no epoch here.
+    Absent,
+}
+
 /// A row read from the store.
 pub(super) struct MaterializedRow {
     pub(super) key: Key,
     pub(super) row: Row,
     pub(super) timestamp: i64,
     pub(super) partition: i32,
+}
+
+#[derive(Clone, Copy)]
+struct ReadPartition {
+    partition: i32,
+    /// Whether its store may be a standby replica.
+    is_standby: bool,
 }
 
 /// The rows to read.
@@ -144,6 +168,11 @@ impl MaterializedTable {
         Self { keys, stored: StoreContents::Rows, is_placed_by_key: false, steps: Vec::new() }
     }
 
+    /// Creates a table whose store has the layout of a view in epochs. `keys` serializes the keys of its topic.
+    pub fn of_ordered_rows(keys: KeySerde, rows: Arc<dyn OrderedRows>) -> Self {
+        Self { stored: StoreContents::Ordered(rows), ..Self::of_rows(keys) }
+    }
+
     /// Creates a table whose store holds aggregation state.
     pub(super) fn of_groups(
         keys: KeySerde,
@@ -178,6 +207,7 @@ impl MaterializedTable {
     pub(super) fn find(
         &self,
         application: &Application,
+        state: &TableState,
         wanted: &RowLookup,
         standbys: &BTreeSet<i32>,
     ) -> Result<MaterializedRows, QueryError> {
@@ -187,7 +217,7 @@ impl MaterializedTable {
         let mut parts = Vec::new();
         let mut partitions = Vec::new();
         for partition in asked {
-            match self.entries(application, partition, is_standby, wanted) {
+            match self.entries(application, state, ReadPartition { partition, is_standby }, wanted) {
                 // The partition has just moved to another server.
                 Err(StateError::NotOpen { .. }) if !is_standby => {}
                 found => {
@@ -216,8 +246,11 @@ impl MaterializedTable {
             return Ok(RemoteRows { whole: usize::MAX, owners: BTreeSet::new(), read });
         };
         // A key and all its windows are in one partition. Without windows, a key has one row.
-        let is_counted =
-            keys.len() == 1 || matches!(self.stored, StoreContents::Rows | StoreContents::Groups(_));
+        let is_counted = keys.len() == 1
+            || matches!(
+                self.stored,
+                StoreContents::Rows | StoreContents::Ordered(_) | StoreContents::Groups(_)
+            );
         let whole = if is_counted { keys.len() } else { usize::MAX };
         if found.count >= whole {
             return Ok(RemoteRows { whole: 0, owners: BTreeSet::new(), read });
@@ -242,15 +275,15 @@ impl MaterializedTable {
         })
     }
 
-    /// Returns the wanted rows of one partition, before any steps. With `is_standby`, the store may be a standby
-    /// replica.
+    /// Returns the wanted rows of one partition, before any steps.
     fn entries(
         &self,
         application: &Application,
-        partition: i32,
-        is_standby: bool,
+        state: &TableState,
+        read: ReadPartition,
         wanted: &RowLookup,
     ) -> Result<Entries, StateError> {
+        let ReadPartition { partition, is_standby } = read;
         let windowed = |result: &GroupResult, scans: Result<Vec<StoreScan<WindowedEntry>>, StateError>| {
             let result = Arc::clone(result);
             let row = move |StoreEntry { key, value, timestamp }: WindowedEntry| {
@@ -259,16 +292,31 @@ impl MaterializedTable {
             };
             Ok(rows(scans?.into_iter().flatten(), row))
         };
+        let plain_row = move |StoreEntry { key, value, timestamp }| MaterializedRow {
+            key,
+            row: value,
+            timestamp,
+            partition,
+        };
         match &self.stored {
             StoreContents::Rows => {
                 let store = application.key_value_store::<Key, Row>(STORE)?.with_partition(partition);
-                let store = if is_standby { store.with_stale_stores() } else { store };
-                values(&store, wanted, move |StoreEntry { key, value, timestamp }| MaterializedRow {
-                    key,
-                    row: value,
-                    timestamp,
-                    partition,
-                })
+                values(&if is_standby { store.with_stale_stores() } else { store }, wanted, plain_row)
+            }
+            StoreContents::Ordered(ordered) => {
+                let store = application.key_value_store::<Bytes, Row>(STORE)?.with_partition(partition);
+                let wanted = match (state, wanted) {
+                    (TableState::Snapshot { seek: Some(seek), .. }, _) => WantedRows::Seek(seek),
+                    (_, RowLookup::Keys { keys, .. }) => WantedRows::Keys(keys),
+                    (_, RowLookup::Ranges(_)) => WantedRows::All,
+                };
+                let store = match state {
+                    TableState::Snapshot { snapshot, .. } => store.at(Arc::clone(snapshot)),
+                    TableState::Absent => return Err(StateError::NotOpen { store: STORE.to_owned() }),
+                    TableState::LastCommit if is_standby => store.with_stale_stores(),
+                    TableState::LastCommit => store,
+                };
+                Ok(rows(ordered.read(store, wanted)?, plain_row))
             }
             StoreContents::Groups(result) => {
                 let store = application.key_value_store::<Key, Vec<Value>>(STORE)?.with_partition(partition);

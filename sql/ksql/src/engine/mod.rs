@@ -10,7 +10,7 @@
 //! * Serialization: `key` and `value_serde` encode rows for topics, and `schema_check` authorizes their schemas.
 //!   `shared_rows` caches decoded values across queries, and `codec` converts values to and from JSON.
 //! * Statements: `insert` builds the records of `INSERT INTO .. VALUES`.
-//! * Results (`answer`): `pull` reads a `materialized_table` by key (`lookup`) or by key range (`ranges`),
+//! * Results (`answer`): `pull` reads a `materialized_table` by key (`lookup`) or by key range (`ranges`, `ordered_rows`),
 //!   and `scan` reads a topic. Both evaluate the plan without a topology (`row_steps`). A stateful push query
 //!   runs a temporary topology.
 //! * Errors: `error` has those that fail a query. Per-record errors go to the processing log (`problems`) and
@@ -30,6 +30,7 @@ mod key_schemas;
 mod lookup;
 mod lowering;
 mod materialized_table;
+mod ordered_rows;
 mod partial_aggregator;
 mod problems;
 mod pull;
@@ -56,7 +57,8 @@ pub use key::{Key, KeySerde};
 pub use key_partitions::KeyPartitions;
 pub use key_schemas::is_compared_key;
 pub use lowering::{Flow, Lowering, queryable_topology, topology};
-pub use materialized_table::{MaterializedTable, STORE};
+pub use materialized_table::{MaterializedTable, STORE, TableState};
+pub use ordered_rows::{OrderedRows, StoredRows, WantedRows};
 pub use problems::{PartitionedTopic, PartitionedTopics, Problem, ProblemKind, Problems, QueryLog};
 pub use pull::{LocalTable, PullRules, check_pull, pull};
 pub use record_encoder::RecordEncoder;

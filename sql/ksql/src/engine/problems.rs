@@ -229,7 +229,7 @@ impl Problems {
     }
 
     /// Returns a source topic if it is known to have several partitions.
-    pub(super) fn partitioned_topic(&self, topic: &str) -> Option<&PartitionedTopic> {
+    pub fn partitioned_topic(&self, topic: &str) -> Option<&PartitionedTopic> {
         self.partitioned_topics.get(topic).filter(|topic| topic.partitions > 1)
     }
 

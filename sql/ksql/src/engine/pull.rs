@@ -10,7 +10,7 @@ use tidemill_streams::Application;
 use super::QueryError;
 use super::answer::{AnswerRow, Pages};
 use super::lookup;
-use super::materialized_table::{MaterializedRow, MaterializedTable, RemoteRows, RowLookup};
+use super::materialized_table::{MaterializedRow, MaterializedTable, RemoteRows, RowLookup, TableState};
 use super::problems::Problems;
 use super::ranges::{KeyRange, window_starts};
 use super::row_steps::RowSteps;
@@ -138,12 +138,12 @@ fn wanted(
 }
 
 /// The partitions of a materialized table that are on this server.
-#[derive(Clone, Copy)]
 pub struct LocalTable<'a> {
     /// Converts the entries of the store to rows.
     pub table: &'a MaterializedTable,
     /// The application that holds the store.
     pub application: &'a Application,
+    pub state: TableState,
 }
 
 /// Returns the local rows of a pull query, and a description of the rows that other servers may hold. If
@@ -158,7 +158,7 @@ pub fn pull(
     standbys: &BTreeSet<i32>,
     tally: &Arc<Tally>,
 ) -> Result<(Pages, RemoteRows), QueryError> {
-    let LocalTable { table, application } = local;
+    let LocalTable { table, application, state } = local;
     let problems = Problems::pulled(tally);
     let steps = RowSteps::of(&query.plan, &problems)?.ok_or(QueryError::UnsupportedPull)?;
     let source = Arc::clone(query.plan.sources()[0]);
@@ -167,7 +167,7 @@ pub fn pull(
         lookup::check(query.condition(), &key_columns, rules.allows_ranges)?;
     }
     let wanted = wanted(query.condition(), table, &source.schema, source.topic.key.window);
-    let mut found = table.find(application, &wanted, standbys)?;
+    let mut found = table.find(application, &state, &wanted, standbys)?;
     let first = found.next().transpose()?;
     let rest = table.rest(application, &wanted, &found)?;
     let row = move |MaterializedRow { key, row, timestamp, partition }: MaterializedRow| {

@@ -19,6 +19,9 @@ impl Parser<'_> {
         if self.take("TYPE") {
             return self.create_type();
         }
+        if self.take("INDEX") {
+            return self.create_index();
+        }
         let or_replace = self.take_all(&["OR", "REPLACE"]);
         if self.take_all(&["MATERIALIZED", "VIEW"]) {
             return self.create_view(or_replace).map(Statement::CreateView);

@@ -11,6 +11,7 @@ mod cursor;
 mod error;
 mod exact_type;
 mod expression;
+mod index;
 mod lexer;
 mod owned_table;
 mod primary;

@@ -280,6 +280,9 @@ impl Parser<'_> {
             self.changed_types.insert(Arc::clone(&name), None);
             return Ok(Statement::DropType { name, if_exists });
         }
+        if self.take("INDEX") {
+            return self.drop_index();
+        }
         if self.take("VIEW") {
             return self.drop_plain_view();
         }

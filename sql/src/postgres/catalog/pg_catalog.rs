@@ -2,8 +2,10 @@
 
 use serde_json::{Value as Json, json};
 use tidemill_sql_core::exact::type_oids::{self, BUILTIN_TYPES, BuiltinType};
+use tidemill_sql_core::formats::debezium::field_name;
+use tidemill_sql_views::ViewIndex;
 
-use super::object_names::type_function;
+use super::object_names::{quoted, type_function};
 use super::relations::{Attribute, Relation, RelationKind, Schema, hashed_oid};
 use super::snapshot::{DATABASE_OID, ROLE_OID, SystemCatalog};
 
@@ -93,10 +95,26 @@ fn listing(catalog: &SystemCatalog, view: &str) -> Vec<Json> {
                     "indexdef": table.index_definition(),
                 })
             };
-            catalog.keys().map(|(table, key)| row(table, key)).collect()
+            let mut rows: Vec<_> = catalog.keys().map(|(table, key)| row(table, key)).collect();
+            for view in catalog.of_kind(RelationKind::MaterializedView) {
+                rows.extend(catalog.indexes_of(view).iter().map(|index| index_row(view, index)));
+            }
+            rows
         }
         _ => Vec::new(),
     }
+}
+
+fn index_row(view: &Relation, index: &ViewIndex) -> Json {
+    let name = field_name(&index.name);
+    let columns: Vec<String> = index.columns.iter().map(|column| quoted(&field_name(column))).collect();
+    let definition = format!(
+        "CREATE INDEX {} ON public.{} USING btree ({})",
+        quoted(&name),
+        quoted(&view.name),
+        columns.join(", ")
+    );
+    json!({ "schemaname": view.schema.name(), "tablename": view.name, "indexname": name, "indexdef": definition })
 }
 
 fn class(relation: &Relation) -> Json {

@@ -7,6 +7,7 @@ use tidemill_sql_core::Dialect;
 use tidemill_sql_ksql::catalog::PlainView;
 use tidemill_sql_ksql::parser::token_texts;
 use tidemill_sql_standard::Parameter;
+use tidemill_sql_views::ViewIndex;
 
 use super::super::session::{ClientToken, Login, Session};
 use super::super::settings::Settings;
@@ -112,6 +113,11 @@ impl SystemCatalog {
     /// Returns each table that has a primary key, with the index of that key.
     pub(super) fn keys(&self) -> impl Iterator<Item = (&Relation, &Relation)> {
         self.relations().iter().filter_map(|table| Some((table, table.key.as_deref()?)))
+    }
+
+    /// Returns the indexes that `CREATE INDEX` has added to a materialized view.
+    pub(super) fn indexes_of(&self, view: &Relation) -> &[ViewIndex] {
+        self.state.indexes_of(&view.catalog_name)
     }
 
     /// Returns the query of a view, as its author has written it.

@@ -111,7 +111,7 @@ impl ForwardedQuery<'_> {
             .send()
             .map_err(|error| error.to_string())?;
         if !response.status.is_success() {
-            return Err(response.text().unwrap_or_else(|error| error.to_string()));
+            return Err(response.text().map_or_else(|error| error.to_string(), error_message));
         }
         Ok(response)
     }
@@ -142,6 +142,15 @@ impl ForwardedQuery<'_> {
             text_row(&line, is_protobuf).ok_or(line)
         }))
     }
+}
+
+/// Returns the message in the body of an error response, without the statement, which the client's own error repeats.
+fn error_message(body: String) -> String {
+    let error: Json = serde_json::from_str(&body).unwrap_or_default();
+    error["message"]
+        .as_str()
+        .and_then(|message| message.split("\nStatement: ").next())
+        .map_or(body, str::to_owned)
 }
 
 fn contains_time(kind: &SqlType) -> bool {

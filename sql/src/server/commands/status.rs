@@ -40,6 +40,8 @@ pub(crate) fn status_of(statement: &Statement, session: &Session, offset: i64) -
         }
         (Statement::CreateView(create), None) => format!("View {} is unchanged.", create.name),
         (Statement::CreatePlainView(_), _) => "View created".to_owned(),
+        (Statement::CreateIndex(_), _) => "Index created".to_owned(),
+        (Statement::DropIndex { name, .. }, _) => format!("Index `{name}` was dropped."),
         (Statement::RenamePlainView { name, new_name }, _) => {
             format!("View `{name}` was renamed to `{new_name}`.")
         }

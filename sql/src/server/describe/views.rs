@@ -3,15 +3,18 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use tidemill_sql_views::View;
+
 use crate::responses::{Entity, StatementResponse, ViewInfo};
 use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::disclosure::Disclosure;
+use crate::server::persistent::freshness::freshness;
 use crate::server::persistent::query_config::application_id;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::topic_offsets::{existing_ranges, internal_topics};
 use crate::server::request::RequestError;
-use crate::session::{Replacement, Session, Stage};
+use crate::session::{Replacement, Session, Stage, StartedQuery};
 
 use crate::server::persistent::unread::{Ranges, retain_unread};
 
@@ -40,6 +43,10 @@ impl ViewListing {
     ) -> Result<StatementResponse, RequestError> {
         let mut views = Vec::new();
         let mut notes = Vec::new();
+        if session.started().values().any(StartedQuery::runs_in_epochs) {
+            // The cuts arrive while the offsets are looked up.
+            self.context.cuts.request_sync();
+        }
         for (id, started) in session.started().iter().filter(|(id, started)| {
             started.query.sink.is_view() && session.revision(&started.query.sink.name) == ***id
         }) {
@@ -76,7 +83,8 @@ impl ViewListing {
                 .pop()
                 .filter(|_| state == "ERROR")
                 .map(|error| error.error_message);
-            let counted = self.persistent.get(id).map(|running| running.warnings()).unwrap_or_default();
+            let running = self.persistent.get(id);
+            let counted = running.as_ref().map(|running| running.warnings()).unwrap_or_default();
             notes.extend(
                 disclosure
                     .warnings(counted)
@@ -93,6 +101,11 @@ impl ViewListing {
                 progress: format!("{percent}%"),
                 source_lag: sources.left,
                 internal_lag: in_flight.left,
+                execution: View::of(&started.query.plan)
+                    .map_or("", |view| view.plan.execution.name())
+                    .to_owned(),
+                freshness_seconds: running
+                    .and_then(|running| freshness(&self.context.cuts, &running, sources.left > 0)),
             });
         }
         Ok(StatementResponse::new(text, Entity::MaterializedViews { views }).with_warnings(notes))

@@ -8,6 +8,7 @@ use tidemill_sql_ksql::plan::{Node, Step};
 use tidemill_sql_views::View;
 use tidemill_streams::{Application, TopicRecords};
 
+use super::freshness::local_freshness;
 use super::registry::PersistentQueries;
 use super::running_query::RunningQuery;
 
@@ -45,6 +46,15 @@ pub(crate) fn collect(queries: &PersistentQueries) -> Registry {
         .iter()
         .map(|(id, query)| (vec![("query", id.to_string()), ("status", query.state().to_lowercase())], 1.0));
     gauge(&mut registry, "tidemill_sql_query_status", "State of a query, in the status label", states);
+    let ages = running.iter().filter_map(|(id, query)| {
+        Some((vec![("query", id.to_string())], local_freshness(queries.cuts(), query)?))
+    });
+    gauge(
+        &mut registry,
+        "tidemill_sql_view_freshness_seconds",
+        "Time since a view on this server was last current",
+        ages,
+    );
     let failing = running.values().filter(|query| query.state() == "ERROR").count();
     for (name, help, count) in [
         ("num_persistent_queries", "Persistent queries", running.len()),

@@ -17,12 +17,13 @@ use std::thread::ScopedJoinHandle;
 use std::time::Duration;
 
 use tidemill_client::{AdminError, Properties, TopicPartition};
+use tidemill_cuts::application_cut_topic;
 
 use super::publisher::Publisher;
 use super::query_config::application_id;
 use super::registry::PersistentQueries;
 use super::topic_offsets::{ends, internal_topics, ranges};
-use super::unread::retain_unread;
+use super::unread::has_read;
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
@@ -34,8 +35,6 @@ pub(crate) const CUTOVER_COMMAND: &str = "CHANGE OVER TO ";
 /// The interval between progress checks.
 const PAUSE: Duration = Duration::from_millis(500);
 const PUBLICATION_BACKOFF: Duration = Duration::from_secs(2);
-/// The number of polls that look for unread records before the end offsets.
-const POLLS: u32 = 50;
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 
@@ -143,7 +142,10 @@ impl Rebuilds {
         let group = application_id(&self.context.config, id);
         self.persistent.get(id).inspect(|running| running.share_withheld(&self.context.admin));
         // A paused or failed query must not start serving pull queries, whatever its offsets.
-        if self.persistent.query_state(id) != "RUNNING" || !self.has_read(&group, &goal.ends)? {
+        if self.persistent.query_state(id) != "RUNNING" || !has_read(&self.context, &group, &goal.ends)? {
+            return Ok(false);
+        }
+        if started.runs_in_epochs() && !self.has_complete_epoch(&group, &started.query.sink.topic.name) {
             return Ok(false);
         }
         let own = internal_topics(&self.context.admin, &group)?;
@@ -155,14 +157,15 @@ impl Rebuilds {
         Ok(goal.reach(ends(&self.context.admin, &read)?))
     }
 
-    /// Returns whether a group has consumed all records before these offsets.
-    fn has_read(&self, group: &str, ends: &Offsets) -> Result<bool, Box<dyn Error>> {
-        let committed = self.context.admin.list_group_offsets(group, None)?;
-        let next = |partition: &TopicPartition| committed.get(partition).map_or(0, |next| next.offset);
-        let mut left =
-            ends.iter().map(|(partition, end)| (partition.clone(), next(partition)..*end)).collect();
-        retain_unread(&self.context.config, &mut left, POLLS)?;
-        Ok(left.is_empty())
+    /// Returns whether the last commit of a view has ended an epoch. Its joins can have work left after it has read its input.
+    fn has_complete_epoch(&self, application_id: &str, topic: &str) -> bool {
+        let cuts = &self.context.cuts;
+        let latest =
+            cuts.history().latest(&application_cut_topic(application_id), topic).map(|part| part.is_settled);
+        if latest.is_none() {
+            cuts.request_sync();
+        }
+        latest == Some(true)
     }
 
     /// Reports the progress of the rebuild of `source`, or of all rebuilds.

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::RwLock;
+use tidemill_cuts::{CutFollower, application_cut_topic};
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::Problems;
 use tidemill_sql_ksql::plan::Node;
 
+use super::query_config::application_id;
 use super::query_topics::used_sources;
 use super::running_query::{QueryHost, RunningQuery};
 use super::topic_offsets::topic_ids;
@@ -35,6 +37,10 @@ impl PersistentQueries {
             notices: RwLock::default(),
             publication_errors: RwLock::default(),
         }
+    }
+
+    pub(super) fn cuts(&self) -> &CutFollower {
+        &self.context.cuts
     }
 
     pub(super) fn set_notices(&self, notices: BTreeMap<Arc<str>, Vec<String>>) {
@@ -67,6 +73,12 @@ impl PersistentQueries {
         let wanted = session.started();
         let others: Vec<&StartedQuery> = wanted.values().collect();
         let is_closed = |started: &StartedQuery| started.stage() == Some(Stage::Handover);
+        let cut_topic =
+            |id: &str| Arc::from(application_cut_topic(&application_id(&self.context.config, id)));
+        let publishers = wanted.iter().filter(|(_, started)| started.runs_in_epochs());
+        let cut_topics =
+            publishers.map(|(id, started)| (Arc::clone(&started.query.sink.topic.name), cut_topic(id)));
+        self.context.cuts.expect_publishers(cut_topics.collect());
         let mut earlier_runs = BTreeMap::new();
         for (id, query) in self.running() {
             let started = wanted.get(&id).filter(|started| query.runs(started) && !is_closed(started));
@@ -99,13 +111,14 @@ impl PersistentQueries {
                 let guard = self.context.schema_guard(started.submitter.clone());
                 let problems =
                     self.context.problems.problems(id, &started.query.plan, &others).with_schema_guard(guard);
-                let ServerContext { config, admin, inspector, shared, .. } = &*self.context;
+                let ServerContext { config, admin, inspector, shared, cuts, .. } = &*self.context;
                 let host = QueryHost {
                     config,
                     address: self.context.advertised_address(),
                     admin,
                     inspector,
                     shared,
+                    cuts,
                 };
                 let query = RunningQuery::start(&host, id, started.clone(), problems, earlier_runs.get(id));
                 self.running.write().insert(Arc::clone(id), Arc::new(query));

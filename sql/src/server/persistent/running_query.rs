@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use tidemill_client::BlockingAdmin;
 use tidemill_client::retention::BlockingLogInspector;
-use tidemill_sql_ksql::engine::{MaterializedTable, Problems, QueryError, Tally, queryable_topology};
+use tidemill_cuts::{CutFollower, application_cut_topic};
+use tidemill_sql_ksql::engine::{MaterializedTable, Problems, QueryError, STORE, Tally, queryable_topology};
 use tidemill_sql_views::View;
 use tidemill_streams::{
-    Application, ApplicationState, CHANGELOG_PURGE_KEY, OFFSET_BACKUP_KEY, StateHost, StreamsConfig,
-    Topology, offset_backup_topic,
+    Application, ApplicationState, CHANGELOG_PURGE_KEY, EpochOptions, EpochStatus, OFFSET_BACKUP_KEY,
+    StateHost, StreamsConfig, Topology, offset_backup_topic,
 };
 
 use super::first_keys::add_first_keys;
@@ -27,7 +28,7 @@ use crate::server::Caller;
 use crate::server::config::SqlServerConfig;
 use crate::server::context::SharedResources;
 use crate::server::statements::topics::{NeededTopic, find};
-use crate::session::StartedQuery;
+use crate::session::{Stage, StartedQuery};
 
 /// How long a query may take to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,6 +41,7 @@ pub(crate) struct QueryHost<'a> {
     pub(crate) admin: &'a BlockingAdmin,
     pub(crate) inspector: &'a BlockingLogInspector,
     pub(crate) shared: &'a SharedResources,
+    pub(crate) cuts: &'a Arc<CutFollower>,
 }
 
 /// A persistent query on this server, or the error that prevented it from starting.
@@ -129,8 +131,9 @@ impl RunningQuery {
             (Err(error), _) => return Self::failed(started, problems, topics, error.into()),
             (_, Err(error)) => return Self::failed(started, problems, topics, error.into()),
         };
-        let application =
-            run(&topology, &streams, host, &started, &topics).map_err(|error| topics.note_start_error(error));
+        let application = with_execution(topology, host, &started, kept.is_some())
+            .and_then(|topology| run(&topology, &streams, host, &started, &topics))
+            .map_err(|error| topics.note_start_error(error));
         match &application {
             Ok(application) if started.is_paused => application.pause(),
             Ok(_) => {}
@@ -264,7 +267,18 @@ impl RunningQuery {
 
     /// Returns the warnings about the query's records and topics.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        [self.tally().warnings(), self.topics.warnings()].concat()
+        let of_epochs = self.epoch_status().map(|status| status.warnings).unwrap_or_default();
+        [self.tally().warnings(), self.topics.warnings(), of_epochs].concat()
+    }
+
+    /// Returns the progress of a view that runs in epochs on this server.
+    pub(crate) fn epoch_status(&self) -> Option<EpochStatus> {
+        self.application.as_ref().ok()?.epoch_status()
+    }
+
+    /// Returns the id of its consumer group; an empty one if its settings are invalid.
+    pub(crate) fn application_id(&self) -> &str {
+        self.config.as_ref().map_or("", |config| &config.application_id)
     }
 
     /// Describes the records that the query has continued without.
@@ -322,6 +336,29 @@ impl RunningQuery {
     }
 }
 
+/// Makes the topology of a view run in epochs, if its plan says so.
+fn with_execution(
+    topology: Topology,
+    host: &QueryHost<'_>,
+    started: &StartedQuery,
+    has_store: bool,
+) -> Result<Topology, QueryError> {
+    if !started.runs_in_epochs() {
+        return Ok(topology);
+    }
+    let mut options = EpochOptions::new(Arc::clone(host.cuts));
+    options.store = has_store.then(|| STORE.to_owned());
+    options.output.topic = Some(Arc::clone(&started.query.sink.topic.name));
+    // The readers of a view that has had cuts do not see the difference being written.
+    if let Some(replacement) = &started.replacement {
+        let replaced = application_cut_topic(&application_id(host.config, &replacement.replaced));
+        if replacement.stage != Stage::Building || find(host.admin, &replaced)?.is_some() {
+            options.output.announced_topic = Some(Arc::clone(&replacement.view.topic.name));
+        }
+    }
+    Ok(topology.in_epochs(options))
+}
+
 fn run(
     topology: &Topology,
     streams: &StreamsConfig,
@@ -377,6 +414,9 @@ fn run(
     }
     let application = Application::start_guarded(topology, streams, topics.guard())?;
     internal.insert(offset_backup_topic(&streams.application_id));
+    if started.runs_in_epochs() {
+        internal.insert(application_cut_topic(&streams.application_id));
+    }
     match topic_ids(admin, &internal) {
         Ok(ids) => topics.set_internal_topics(ids),
         Err(error) => {

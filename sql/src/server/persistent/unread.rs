@@ -8,12 +8,27 @@ use std::time::Duration;
 use tidemill_client::{Consumer, IsolationLevel, TopicPartition};
 
 use crate::server::SqlServerConfig;
+use crate::server::context::ServerContext;
 
 const POLL: Duration = Duration::from_millis(100);
 /// The polls only need to see whether a record exists.
 const FETCH_BYTES: u32 = 1 << 16;
 
 pub(crate) type Ranges = BTreeMap<TopicPartition, Range<i64>>;
+
+/// Returns whether a group has consumed all records before these offsets.
+pub(crate) fn has_read(
+    context: &ServerContext,
+    group: &str,
+    ends: &BTreeMap<TopicPartition, i64>,
+) -> Result<bool, Box<dyn Error>> {
+    const POLLS: u32 = 50;
+    let committed = context.admin.list_group_offsets(group, None)?;
+    let next = |partition: &TopicPartition| committed.get(partition).map_or(0, |next| next.offset);
+    let mut left = ends.iter().map(|(partition, end)| (partition.clone(), next(partition)..*end)).collect();
+    retain_unread(&context.config, &mut left, POLLS)?;
+    Ok(left.is_empty())
+}
 
 /// Removes the ranges that have no committed record. A range that `polls` polls do not decide is kept.
 pub(crate) fn retain_unread(

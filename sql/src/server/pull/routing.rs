@@ -15,10 +15,13 @@ use std::time::Duration;
 
 use tidemill_http_server::ServerConfig;
 use tidemill_sql_ksql::analyzer::TransientQuery;
-use tidemill_sql_ksql::engine::{LocalTable, MaterializedTable, Pages, PullRules, QueryError, STORE, pull};
+use tidemill_sql_ksql::engine::{
+    LocalTable, MaterializedTable, Pages, PullRules, QueryError, STORE, TableState, pull,
+};
 use tidemill_streams::{Application, ApplicationState, KeyLocation};
 use tokio::task::block_in_place;
 
+use super::epochs::ViewRead;
 use super::table_rows::StartedRead;
 use crate::server::cluster::forwarding::{self, ForwardedQuery, PARTITIONS, STANDBY_PARTITIONS};
 use crate::server::request::Request;
@@ -36,6 +39,8 @@ pub(super) struct SharedTable<'a> {
     pub(crate) query: &'a TransientQuery,
     pub(crate) kept: &'a MaterializedTable,
     pub(crate) application: &'a Application,
+    /// Present for a view that runs in epochs.
+    pub(crate) view: Option<ViewRead<'a>>,
     pub(crate) request: &'a Request,
     /// The topic of the table, or the id of its query if that has replaced another on the same topic.
     pub(crate) topic: &'a str,
@@ -59,7 +64,7 @@ impl SharedTable<'_> {
         if !asked.is_empty() {
             return self.read_assigned(&asked).and_then(StartedRead::of);
         }
-        let (pages, rest) = pull(self.query, self.local(), self.rules, &standbys, &self.request.tally)?;
+        let (pages, rest) = pull(self.query, self.local()?, self.rules, &standbys, &self.request.tally)?;
         let mut begun = StartedRead::of(pages)?;
         if forwarding::forwarded_topic(self.request).is_some() || begun.count() >= rest.whole {
             return Ok(begun);
@@ -102,8 +107,12 @@ impl SharedTable<'_> {
         Ok(begun)
     }
 
-    fn local(&self) -> LocalTable<'_> {
-        LocalTable { table: self.kept, application: self.application }
+    fn local(&self) -> Result<LocalTable<'_>, QueryError> {
+        let state = self
+            .view
+            .as_ref()
+            .map_or(Ok(TableState::LastCommit), |view| view.local_state(self.application))?;
+        Ok(LocalTable { table: self.kept, application: self.application, state })
     }
 
     fn forwarded(&self) -> ForwardedQuery<'_> {
@@ -146,7 +155,8 @@ impl SharedTable<'_> {
         for _ in 0..MAX_CHECKS {
             let open = self.application.open_partitions(STORE);
             if partitions.iter().all(|partition| open.contains(partition)) {
-                let (pages, _) = pull(self.query, self.local(), self.rules, partitions, &self.request.tally)?;
+                let (pages, _) =
+                    pull(self.query, self.local()?, self.rules, partitions, &self.request.tally)?;
                 return Ok(pages);
             }
             if self.request.must_not_wait
@@ -205,7 +215,14 @@ impl SharedTable<'_> {
         if let Some(missing) = partitions.difference(&self.available_partitions()).next() {
             return Err(QueryError::NoStandby { server: self.own.to_owned(), missing: *missing });
         }
-        let (pages, _) = pull(self.query, self.local(), self.rules, partitions, &self.request.tally)?;
+        let mut local = self.local()?;
+        if matches!(local.state, TableState::Absent) {
+            self.request.inherited.note(
+                "a view was read from a standby replica, which can be behind or show a part of a transaction",
+            );
+            local.state = TableState::LastCommit;
+        }
+        let (pages, _) = pull(self.query, local, self.rules, partitions, &self.request.tally)?;
         StartedRead::of(pages)
     }
 }

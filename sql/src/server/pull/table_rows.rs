@@ -22,6 +22,7 @@ use tokio::task::{block_in_place, spawn_blocking};
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 
+use super::epochs::ViewRead;
 use super::routing::SharedTable;
 use crate::server::cluster::forwarding;
 use crate::server::commands::runner::CommandRunner;
@@ -277,7 +278,10 @@ impl PullQueries {
                     return Ok(serving(running));
                 }
                 Some(Stage::Handover | Stage::Loading) => {}
-                _ if running.is_some() || !started.is_successor => return Ok(serving(running)),
+                // The topic of a view in epochs can end within an epoch.
+                _ if running.is_some() || !(started.is_successor || started.runs_in_epochs()) => {
+                    return Ok(serving(running));
+                }
                 _ => {}
             }
             if request.must_not_wait {
@@ -324,9 +328,11 @@ impl PullQueries {
                     .note(&format!("`{name}` reads a view that has warnings; see SHOW MATERIALIZED VIEWS"));
             }
         }
+        let view = maintainer.as_ref().map(|running| ViewRead::of(self, running, properties, request));
+        let view = view.transpose()?.flatten();
         let Some((kept, application)) = kept else {
             return match (may_read_topic, maintainer.is_some() && source.is_view()) {
-                (true, true) => self.appended_rows(query, source, request),
+                (true, true) => self.appended_rows(query, view.as_ref(), request),
                 (true, false) => {
                     Ok(StartedRead::of(self.latest_rows(query, source, request)?)?.stream_rows())
                 }
@@ -344,6 +350,7 @@ impl PullQueries {
             query,
             kept,
             application,
+            view,
             request,
             topic: &server.revision,
             rules,
@@ -388,10 +395,15 @@ impl PullQueries {
     fn appended_rows(
         &self,
         query: &Arc<TransientQuery>,
-        source: &Source,
+        view: Option<&ViewRead<'_>>,
         request: &Request,
     ) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
-        let (scan, consumer, ends) = self.topic_scan(query, source, request)?;
+        let cut = view.map(ViewRead::topic_ends).transpose()?;
+        let (scan, consumer, mut ends) = self.topic_scan(query, query.plan.sources()[0], request)?;
+        if let Some(cut) = cut {
+            ends.iter_mut().for_each(|(partition, end)| *end = cut.offset(partition.partition).min(*end));
+            ends.retain(|_, end| *end > 0);
+        }
         let (sender, rows) = mpsc::channel(ROWS);
         tokio::spawn(scan.run(consumer, Some(ends), sender));
         Ok(rows)

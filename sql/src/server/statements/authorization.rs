@@ -56,6 +56,9 @@ pub(super) fn authorize_step(
             access.authorize_topics(caller, Operation::Write, [&**name], session)?;
             access.authorize_topics(caller, Operation::Read, read, session)
         }
+        Statement::CreateIndex(create) => {
+            access.authorize_topics(caller, Operation::Write, [&*create.view], session)
+        }
         Statement::CreatePlainView(create) => {
             let views = session.catalog().plain_views_behind([&*create.name]);
             let read = views.iter().flat_map(|view| &view.reads).map(|name| &**name);

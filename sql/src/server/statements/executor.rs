@@ -195,6 +195,7 @@ impl StatementExecutor {
                     .map_err(|message| placed(refused(SqlError(message))))?;
                 let consequence = replaced.or(session.rebuild_consequence(statement)).or(consequence);
                 let notes = consequence.into_iter().chain(session.dialect_warning(statement, &before));
+                let notes = notes.chain(session.index_warning(statement, &before));
                 let consequence = notes.reduce(|one, other| format!("{one} {other}"));
                 let schemas = SchemaChanges::checked(parsed, text, session, dropped)?;
                 let new_query = new_query(&before, session);

@@ -72,6 +72,10 @@ pub(super) fn command_id(statement: &Statement) -> Option<String> {
         Statement::CreateSourceAs(create) => format!("{}/{}/create", word(create.kind), create.name),
         Statement::CreateView(create) => format!("table/{}/create", create.name),
         Statement::CreatePlainView(create) => format!("view/{}/create", create.name),
+        Statement::CreateIndex(create) => {
+            format!("index/{}/create", create.name.as_ref().unwrap_or(&create.view))
+        }
+        Statement::DropIndex { name, .. } => format!("index/{name}/drop"),
         Statement::RenamePlainView { name, .. } => format!("view/{name}/alter"),
         Statement::DropPlainView { name, .. } => format!("view/{name}/drop"),
         Statement::RefreshView(name) | Statement::RefreshTable(name) => format!("table/{name}/refresh"),
@@ -176,9 +180,10 @@ pub(crate) fn command_of(parsed: &ParsedStatement, session: &Session, properties
         }
         Statement::CreatePlainView(create) => {
             command.details.plain_view = session.catalog().plain_view(&create.name).cloned();
-            command.with_latest_version()
+            command.with_dialect_version()
         }
-        Statement::RenamePlainView { .. } | Statement::DropPlainView { .. } => command.with_latest_version(),
+        Statement::RenamePlainView { .. } | Statement::DropPlainView { .. } => command.with_dialect_version(),
+        Statement::CreateIndex(_) | Statement::DropIndex { .. } => command.with_latest_version(),
         Statement::DropSource { cascades: true, .. } => command.with_replacement_version(),
         Statement::DropSource { is_view: true, .. } => command.of_view(None),
         _ => command,
@@ -193,8 +198,9 @@ pub(crate) fn command_of(parsed: &ParsedStatement, session: &Session, properties
         | Statement::RefreshTable(name)
             if session.future_catalog().source(name).is_some_and(is_exact) =>
         {
-            command.with_latest_version()
+            command.with_dialect_version()
         }
+        _ if plan_version == Some(ViewPlan::PARTITIONED_VERSION) => command.with_dialect_version(),
         _ if plan_version == Some(ViewPlan::VERSION) => command.with_latest_version(),
         _ => command,
     }

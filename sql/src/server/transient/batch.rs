@@ -10,10 +10,10 @@ use tidemill_sql_ksql::analyzer::{SelectedColumn, TransientQuery, transient_quer
 use tidemill_sql_ksql::ast::Query;
 use tidemill_sql_ksql::engine::{AnswerRow, LoweringError, QueryError, TopicScan};
 use tidemill_sql_standard::{
-    BatchEngine, BatchResult, Description, Offsets, Ranges, Requester, SourceReader, StandardQuery,
+    BatchEngine, BatchResult, Description, Offsets, Ranges, Requester, RowSeek, SourceReader, StandardQuery,
     row_values,
 };
-use tidemill_sql_views::plan_program;
+use tidemill_sql_views::{plan_program, seek_text};
 use tokio::sync::mpsc;
 
 use super::classifier::{BatchStatement, batch_message};
@@ -24,9 +24,13 @@ use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::topic_offsets::ends;
+use crate::server::pull::epochs::SEEK;
 use crate::server::pull::table_rows::PullQueries;
 use crate::server::request::{Request, RequestError};
 use crate::session::Session;
+
+/// With a longer list of constants a view is scanned, because the request to its server must fit the limit of a body.
+const MAX_SEEK_BYTES: usize = 1 << 20;
 
 /// Runs the queries that need DataFusion.
 pub(crate) struct BatchQueries {
@@ -131,12 +135,14 @@ impl BatchQueries {
         // Variables have already been substituted. Rows of other servers are decoded here, so they are
         // never requested as Protobuf. Some are read after the response has started, so the
         // disconnect token is removed.
-        let request = Request {
+        let mut request = Request {
             variables: Properties::new(),
             is_protobuf: false,
-            client_token: None,
+            snapshots: Arc::default(),
             ..request.clone()
         };
+        self.pull.align_views(query.sources.iter().map(String::as_str), &mut request)?;
+        request.client_token = None;
         let reader: Arc<dyn SourceReader> =
             Arc::new(BatchSourceReader { queries: Arc::clone(self), session, request, tables });
         self.engine.execute(query, &catalog, &reader, requester)
@@ -171,13 +177,20 @@ impl BatchSourceReader {
 }
 
 impl SourceReader for BatchSourceReader {
-    fn table_rows(&self, query: &Query) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
+    fn table_rows(&self, query: &Query, seek: &RowSeek) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
         if let Some(table) = self.tables.get(&*query.from.name) {
             return Ok(table.scan(query));
         }
         let planned = self.planned(query)?;
         // Other servers receive the query as text, like a client's.
-        let request = Request { text: format!("{query};"), ..self.request.clone() };
+        let mut request = Request { text: format!("{query};"), ..self.request.clone() };
+        request.properties.remove(SEEK);
+        let runs_in_epochs =
+            self.session.serving_query(&query.from.name).is_some_and(|(_, view)| view.runs_in_epochs());
+        if runs_in_epochs && (!seek.conditions.is_empty() || seek.first.is_some()) {
+            let text = Some(seek_text(seek)).filter(|text| text.len() <= MAX_SEEK_BYTES);
+            request.properties.extend(text.map(|text| (SEEK.to_owned(), text)));
+        }
         let properties = self.queries.commands.properties(&request.properties);
         self.queries.pull.table_rows(&planned, planned.plan.sources()[0], &properties, &request)
     }

@@ -233,7 +233,8 @@ pub(super) fn joins_or_groups(query: &Query) -> bool {
 /// Returns whether a query without `EMIT` has an expression over a view. Like the view, it must have standard null logic.
 fn computes_over_view(query: &Query, catalog: &Catalog) -> bool {
     let is_computed = |item: &SelectItem| matches!(item, SelectItem::Expression { expression, .. } if !matches!(expression.kind, ExpressionKind::Column { .. }));
-    let is_view = catalog.source(&query.from.name).is_some_and(|source| source.is_view());
+    let is_view =
+        catalog.source(&query.from.name).is_some_and(|source| source.is_view() && !is_lookup(query, source));
     is_view && query.emit.is_none() && (query.filter.is_some() || query.select.iter().any(is_computed))
 }
 

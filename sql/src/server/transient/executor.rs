@@ -226,7 +226,10 @@ impl QueryExecutor {
         properties: &Properties,
         request: &Request,
     ) -> Result<RowStream, QueryError> {
-        let rows = self.pull.table_rows(query, source, properties, request)?;
+        let rows = self.pull.table_rows(query, source, properties, request);
+        // A later query of the request reads a later epoch.
+        request.snapshots.lock().clear();
+        let rows = rows?;
         let id = format!("query_{}", rand::random::<u64>());
         let open = OpenQuery::of(request);
         let mut answer = self.open_queries.register(id, query.columns.clone(), rows, open);

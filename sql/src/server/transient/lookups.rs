@@ -5,15 +5,17 @@
 //! blocking pool.
 //!
 //! ```text
-//! SELECT * or columns FROM table WHERE key = constant;     if the row, or the whole table, is on this server
+//! SELECT * or columns FROM table or view WHERE key = constant [AND ..];     if the row, or the whole table, is on this server
 //! ```
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemill_sql_core::formats::debezium::unquoted_name;
-use tidemill_sql_core::schema::{ExactType, SqlType};
-use tidemill_sql_ksql::ast::{ComparisonOperator, ExpressionKind, Query, SelectItem, SourceKind};
+use tidemill_sql_core::schema::{Column, ExactType, SqlType};
+use tidemill_sql_ksql::ast::{
+    ComparisonOperator, Expression, ExpressionKind, LogicalOperator, Query, SelectItem, SourceKind,
+};
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::parser::token_texts;
 
@@ -61,26 +63,44 @@ pub(super) fn has_postgres_columns(query: &Query, source: &Source, text: &str) -
     !has_kept_case && query.select.iter().all(is_alike)
 }
 
-/// Returns whether a query selects plain columns of a table's row by its whole key.
+/// Returns whether a query selects plain columns of the row of a table or view, by its whole key.
 pub(super) fn is_lookup(query: &Query, source: &Source) -> bool {
-    let condition = query.filter.as_ref().map(|condition| &condition.kind);
-    let Some(ExpressionKind::Comparison { operator: ComparisonOperator::Equal, left, right }) = condition
-    else {
-        return false;
-    };
-    let mut keys = source.schema.key();
-    let (Some(key), None) = (keys.next(), keys.next()) else { return false };
-    // Other constants may not convert to the key type, which would require a table scan.
-    let is_constant = matches!(
-        (&key.kind, &right.kind),
+    let is_table = source.kind == SourceKind::Table && source.topic.key.window.is_none();
+    let is_pull = query.emit.is_none() && !joins_or_groups(query);
+    let Some(condition) = query.filter.as_ref().filter(|_| is_table && is_pull) else { return false };
+    let mut keys = source.schema.record_key();
+    // A generated key is no column.
+    let has_key_columns = keys.iter().all(|key| source.schema.find(&key.name).is_some());
+    has_key_columns
+        && takes_keys(condition, &mut keys)
+        && keys.is_empty()
+        && query.select.iter().all(is_plain)
+}
+
+/// Returns whether a condition only equates some of `keys` with constants, each once, and removes those.
+fn takes_keys(condition: &Expression, keys: &mut Vec<Column>) -> bool {
+    match &condition.kind {
+        ExpressionKind::Logical { operator: LogicalOperator::And, left, right } => {
+            takes_keys(left, keys) && takes_keys(right, keys)
+        }
+        ExpressionKind::Comparison { operator: ComparisonOperator::Equal, left, right } => {
+            let ExpressionKind::Column { name, .. } = &left.kind else { return false };
+            keys.extract_if(.., |key| key.name == *name)
+                .next()
+                .is_some_and(|key| is_constant_of(&key.kind, right))
+        }
+        _ => false,
+    }
+}
+
+/// Other constants may not convert to the key type, which would require a table scan.
+fn is_constant_of(kind: &SqlType, constant: &Expression) -> bool {
+    matches!(
+        (kind, &constant.kind),
         (SqlType::Integer | SqlType::Bigint, ExpressionKind::Integer(_))
             | (SqlType::Bigint, ExpressionKind::Bigint(_))
             | (SqlType::String | SqlType::Exact(ExactType::Varchar(_)), ExpressionKind::String(_))
-    );
-    let is_of_key = matches!(&left.kind, ExpressionKind::Column { name, .. } if *name == key.name);
-    let is_table = source.kind == SourceKind::Table && source.topic.key.window.is_none();
-    let is_pull = query.emit.is_none() && !joins_or_groups(query);
-    is_constant && is_of_key && is_table && is_pull && query.select.iter().all(is_plain)
+    )
 }
 
 #[cfg(test)]
@@ -101,6 +121,8 @@ mod tests {
                  CREATE TABLE texts (id STRING PRIMARY KEY, v INT) WITH (kafka_topic='texts', value_format='JSON');
                  CREATE TABLE pairs (a INT PRIMARY KEY, b INT PRIMARY KEY, v INT) WITH (kafka_topic='pairs', format='JSON');
                  CREATE TABLE w (id INT PRIMARY KEY, v INT) WITH (kafka_topic='w', value_format='JSON', window_type='SESSION');
+                 CREATE MATERIALIZED VIEW counts AS SELECT v, COUNT(*) AS n FROM t GROUP BY v;
+                 CREATE MATERIALIZED VIEW keyless AS SELECT v FROM t;
                  CREATE STREAM s (id INT KEY, v INT) WITH (kafka_topic='s', value_format='JSON');",
             )
             .unwrap();
@@ -113,6 +135,8 @@ mod tests {
             "SELECT * FROM t WHERE id = 7;",
             "SELECT v, x.id AS k FROM t x WHERE x.id = -70000000000 LIMIT 1;",
             "SELECT v FROM texts WHERE id = 'a';",
+            "SELECT v FROM pairs WHERE b = 1 AND a = 7;",
+            "SELECT n FROM counts WHERE v = 7;",
         ] {
             assert!(is_one(query), "{query}");
         }
@@ -128,6 +152,9 @@ mod tests {
             "SELECT * FROM t WHERE id = 7 EMIT CHANGES;",
             "SELECT * FROM texts WHERE id = 7;",
             "SELECT * FROM pairs WHERE a = 7;",
+            "SELECT * FROM pairs WHERE a = 7 AND a = 8;",
+            "SELECT * FROM counts WHERE n = 7;",
+            "SELECT * FROM keyless WHERE row_id = 'a';",
             "SELECT * FROM w WHERE id = 7;",
             "SELECT * FROM s WHERE id = 7;",
         ] {

@@ -287,21 +287,17 @@ impl<'a> Binder<'a> {
             "current_date" => SqlType::Date,
             _ => return Ok(None),
         };
-        match self.environment.now {
-            Some(now) => {
-                let now = self.convert(Typed::literal(&Value::Bigint(now), SqlType::TIMESTAMPTZ)?, &kind)?;
-                match arguments {
-                    [] => Ok(Some(now)),
-                    [digits @ Typed { kind: Some(SqlType::Integer), .. }] if kind != SqlType::Date => {
-                        self.call(internal::ROUND_SECONDS, vec![now, digits.clone()], kind).map(Some)
-                    }
-                    _ => unsupported(format_args!("this argument of {name}")),
-                }
+        let now = match self.environment.now {
+            Some(now) => Typed::literal(&Value::Bigint(now), SqlType::TIMESTAMPTZ)?,
+            None => Typed::new(crate::view_clock(name), SqlType::TIMESTAMPTZ),
+        };
+        let now = self.convert(now, &kind)?;
+        match arguments {
+            [] => Ok(Some(now)),
+            [digits @ Typed { kind: Some(SqlType::Integer), .. }] if kind != SqlType::Date => {
+                self.call(internal::ROUND_SECONDS, vec![now, digits.clone()], kind).map(Some)
             }
-            None => error(format!(
-                "materialized views do not support {}, whose result changes between calls; call it when reading the view, or use STATE_TTL to keep the recent rows of a stream",
-                name.to_uppercase()
-            )),
+            _ => unsupported(format_args!("this argument of {name}")),
         }
     }
 

@@ -146,6 +146,13 @@ impl Binder<'_> {
     fn relative_time(&self, literal: &Typed, to: &SqlType) -> Bound<Option<Typed>> {
         let is_time = matches!(widened(to), SqlType::Date | SqlType::EXACT_TIMESTAMP | SqlType::TIMESTAMPTZ);
         let word = literal.untyped_text().filter(|_| is_time).map(|text| text.trim().to_ascii_lowercase());
+        let is_relative = matches!(word.as_deref(), Some("now" | "yesterday" | "today" | "tomorrow"));
+        // In Postgres, such a literal keeps the time at which the view was created.
+        if is_relative && self.environment.now.is_none() {
+            return error(
+                "materialized views do not support a literal such as 'now' or 'today'; write now() or current_date",
+            );
+        }
         let days = match word.as_deref() {
             Some("now") => return self.current_time("now", &[]),
             Some("yesterday") => -1,

@@ -17,7 +17,7 @@ pub(crate) fn check(plan: &ViewPlan, id: NodeId, functions: &Functions) -> Resul
     if matches!(operator, Operator::Scan(_) | Operator::Exchange { .. }) {
         return Ok(());
     }
-    compile(plan, id, functions, &reporter)?;
+    compile(plan, id, functions, &reporter, None)?;
     // The allow list of the other dialect has no such expressions.
     if !plan.settings.dialect.is_ksqldb() {
         return Ok(());

@@ -92,4 +92,8 @@ impl Operator for FinalAggregate {
     fn has_backlog(&self) -> bool {
         self.has_backlog
     }
+
+    fn has_unfinished_work(&self) -> bool {
+        self.has_backlog
+    }
 }

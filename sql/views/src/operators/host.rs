@@ -125,7 +125,9 @@ impl OperatorHost {
     ) -> Outcome {
         let now_ms = context.current_system_time_ms();
         let partition = context.task_id().partition;
+        let input_partition = context.input_partition();
         let is_caught_up = context.is_caught_up();
+        let lagging_partitions = Arc::clone(context.lagging_partitions());
         let store = if self.operator.is_stateful() {
             Some(Store::Streams(context.key_value_store(&self.store)?))
         } else {
@@ -139,8 +141,10 @@ impl OperatorHost {
             failures: Vec::new(),
             input_watermarks: &self.watermarks,
             partition,
+            input_partition,
             now_ms,
             is_caught_up,
+            lagging_partitions: &lagging_partitions,
             watermark,
             wake_after: None,
         };
@@ -206,13 +210,14 @@ impl Processor<(), PortMessage, (), Message> for OperatorHost {
     }
 
     fn flush(&mut self, context: &mut Context<'_, '_>) -> Outcome {
-        if !self.operator.has_backlog() {
+        if !self.operator.prepares_commits() {
             return Ok(());
         }
-        self.call(context, |operator, step| {
-            operator.release(step);
-            Ok(())
-        })
+        self.call(context, |operator, step| operator.prepare_commit(step))
+    }
+
+    fn has_unfinished_work(&self) -> bool {
+        self.operator.has_unfinished_work() || (!self.has_started && self.operator.needs_wake_up())
     }
 
     fn punctuate(&mut self, timer: PunctuationId, _: i64, context: &mut Context<'_, '_>) -> Outcome {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidemill_client::TopicPartition;
 use tidemill_sql_core::value::{Row, Value};
 use tidemill_streams::ProcessError;
 
@@ -45,9 +46,13 @@ pub(crate) struct StepContext<'a> {
     /// The expressions that have failed in this call.
     pub(super) failures: Vec<Failure>,
     pub(super) partition: i32,
+    /// The source partition of the changes that come directly from a scan.
+    pub(super) input_partition: i32,
     pub(super) now_ms: i64,
     /// Whether the task has processed all records of its topics. Known only in [`Operator::wake`].
     pub(super) is_caught_up: bool,
+    /// The partitions because of which it has not.
+    pub(super) lagging_partitions: &'a [TopicPartition],
     /// The watermark of each input.
     pub(super) input_watermarks: &'a [i64],
     /// The lowest watermark of the inputs. An operator may change it.
@@ -82,11 +87,27 @@ pub(crate) trait Operator: Send {
         Ok(())
     }
 
-    /// Emits the output that was held back. Called before each commit.
+    /// Emits the output that was held back.
     fn release(&mut self, _step: &mut StepContext<'_>) {}
+
+    /// Returns whether [`Self::prepare_commit`] must be called.
+    fn prepares_commits(&self) -> bool {
+        self.has_backlog()
+    }
+
+    /// Called before each commit.
+    fn prepare_commit(&mut self, step: &mut StepContext<'_>) -> Outcome {
+        self.release(step);
+        Ok(())
+    }
 
     /// Returns whether output is outstanding, which the watermark must not overtake.
     fn has_backlog(&self) -> bool {
+        false
+    }
+
+    /// Returns whether some of that output is emitted only by later calls of [`Self::wake`].
+    fn has_unfinished_work(&self) -> bool {
         false
     }
 

@@ -254,6 +254,10 @@ impl Operator for SymmetricHashJoin {
         !self.backlog.is_empty()
     }
 
+    fn has_unfinished_work(&self) -> bool {
+        self.has_backlog()
+    }
+
     fn has_deadlines(&self) -> bool {
         self.plan.deadlines.iter().any(Option::is_some)
     }

@@ -1,7 +1,7 @@
-//! The operators of views. Each runs in one task, with the changes of one partition.
+//! The operators of views. Each instance runs in one task.
 //!
 //! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` (with `row_expression`) computes
-//! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `watermark`, `time` (with `time_queue`), `join`, `temporal_join`, `aggregate`,
+//! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `watermark` (with `partition_watermarks`), `time` (with `time_queue`), `time_filter`, `join`, `temporal_join`, `aggregate`,
 //! `final_aggregate` and `sessions` (with `accumulator`, `decimal_sum` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`).
 //! `held_output` delays the output of groups, and `failures` counts failed expressions. This file registers them, and `check` validates those of a new plan.
 
@@ -20,6 +20,7 @@ mod interface;
 mod join;
 mod latest;
 mod over;
+mod partition_watermarks;
 mod row_expression;
 mod sessions;
 mod single_run;
@@ -29,6 +30,7 @@ mod state;
 mod stateless;
 mod temporal_join;
 mod time;
+mod time_filter;
 mod time_queue;
 mod top_n;
 mod watermark;
@@ -51,6 +53,7 @@ pub(crate) use state::{StateEntry, StateEntrySerde, corrupt};
 
 use self::evaluator::ExpressionCompiler;
 use self::held_output::HeldOutput;
+use self::partition_watermarks::PartitionWatermarks;
 use super::Functions;
 use super::plan::{AggregateCall, NodeId, Operator, ViewPlan};
 
@@ -61,12 +64,19 @@ fn factory<O: interface::Operator + Clone + Sync + 'static>(operator: O) -> Oper
     Arc::new(move || Box::new(operator.clone()))
 }
 
-/// Compiles a node that is neither a scan nor an exchange.
+/// A topic of which one task reads all partitions.
+pub(crate) struct WholeTopic {
+    pub(crate) name: Arc<str>,
+    pub(crate) partitions: i32,
+}
+
+/// Compiles a node that is neither a scan nor an exchange. `scanned` is given if its input is the scan of a whole topic.
 pub(crate) fn compile(
     plan: &ViewPlan,
     id: NodeId,
     functions: &Functions,
     reporter: &Reporter,
+    scanned: Option<WholeTopic>,
 ) -> Result<OperatorFactory> {
     let node = &plan.nodes[id];
     let inputs: Vec<_> = node.inputs.iter().map(|input| &plan.nodes[*input]).collect();
@@ -82,12 +92,18 @@ pub(crate) fn compile(
             return internal_err!("the topology reads and writes topics");
         }
         &Operator::Watermark { time, delay_ms, idle_timeout_ms } => {
-            factory(watermark::Watermark::new(time, delay_ms, idle_timeout_ms, reporter))
+            let watermark = watermark::Watermark::new(time, delay_ms, idle_timeout_ms, reporter);
+            match scanned {
+                Some(topic) => factory(PartitionWatermarks::new(&watermark, topic.name, topic.partitions)),
+                None => factory(watermark),
+            }
         }
         &Operator::Expire { time, ttl_ms } => factory(time::Expire::new(time, ttl_ms, reporter)),
+        Operator::TimeFilter(filter) => factory(time_filter::TimeFilter::new(filter, functions)?),
         &Operator::Finalize { deadline } => factory(time::Finalize::new(deadline)),
         &Operator::Latest { key_count } => {
-            factory(latest::Latest::new(key_count, plan.keeps_tombstones(node)))
+            let has_several_partitions = scanned.is_some_and(|topic| topic.partitions > 1);
+            factory(latest::Latest::new(key_count, has_several_partitions || plan.keeps_tombstones(node)))
         }
         Operator::Values { rows } => factory(stateless::Values::new(rows, &compiler)?),
         Operator::Filter { condition } => {
@@ -151,6 +167,7 @@ mod tests {
         let plan = ViewPlan {
             version: 3,
             settings: tidemill_sql_standard::QuerySettings::default(),
+            execution: crate::plan::Execution::Partitioned,
             partitions: 1,
             nodes: vec![project],
             fields: Vec::new(),
@@ -159,7 +176,7 @@ mod tests {
         };
         let functions = Functions::new(&UserFunctions::default(), plan.version, Arc::default())?;
         let reporter: Reporter = Arc::new(|_, _| {});
-        compile(&plan, 0, &functions, &reporter)
+        compile(&plan, 0, &functions, &reporter, None)
     }
 
     #[test]

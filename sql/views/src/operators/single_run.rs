@@ -55,7 +55,7 @@ impl RowProgram for SingleRun {
                 ),
                 Operator::Exchange { .. } => Arc::clone(&ports[0]),
                 _ => {
-                    let operator = super::compile(&self.plan, id, &self.functions, &reporter)?();
+                    let operator = super::compile(&self.plan, id, &self.functions, &reporter, None)?();
                     Arc::new(run_operator(operator, &ports, checkpoint, self.functions.tally())?)
                 }
             });
@@ -98,6 +98,8 @@ fn run_operator(
         failures: Vec::new(),
         input_watermarks: &[],
         partition: 0,
+        input_partition: 0,
+        lagging_partitions: &[],
         now_ms: 0,
         is_caught_up: true,
         watermark: i64::MIN,

@@ -125,6 +125,11 @@ impl PrefixCursor {
     pub(super) fn starting_at(prefix: &[u8], next: Bytes) -> Self {
         Self { next, last: [prefix, &[0xFF]].concat().into(), page_entries: 4, is_done: false }
     }
+
+    /// Returns a cursor over the keys from `next` to `last`, inclusive.
+    pub(super) fn between(next: Bytes, last: Bytes) -> Self {
+        Self { last, ..Self::starting_at(&[], next) }
+    }
 }
 
 impl<'a> OperatorState<'a> {

@@ -106,4 +106,8 @@ impl Operator for Finalize {
     fn has_backlog(&self) -> bool {
         self.has_backlog
     }
+
+    fn has_unfinished_work(&self) -> bool {
+        self.has_backlog
+    }
 }

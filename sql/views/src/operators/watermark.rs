@@ -26,6 +26,8 @@ const TOLERATED_SKEW_MS: i64 = 60_000;
 
 #[derive(Clone)]
 pub(super) struct Watermark {
+    /// The key of its entry.
+    key: Vec<u8>,
     time: usize,
     delay_ms: i64,
     idle_timeout_ms: i64,
@@ -39,10 +41,9 @@ pub(super) struct Watermark {
 }
 
 impl Watermark {
-    const KEY: &[u8] = &[1];
-
     pub(super) fn new(time: usize, delay_ms: i64, idle_timeout_ms: i64, reporter: &Reporter) -> Self {
         Self {
+            key: vec![1],
             time,
             delay_ms,
             idle_timeout_ms,
@@ -54,10 +55,37 @@ impl Watermark {
         }
     }
 
+    /// Returns the generator for one of the partitions that a task reads together.
+    pub(super) fn of_partition(&self, partition: i32) -> Self {
+        Self { key: [&self.key[..], &partition.to_be_bytes()].concat(), ..self.clone() }
+    }
+
+    pub(super) fn current(&self) -> i64 {
+        self.current
+    }
+
+    /// Reads the stored watermark, and returns whether there is one.
+    pub(super) fn load(&mut self, step: &mut StepContext<'_>) -> Outcome<bool> {
+        self.active_at_ms = step.now_ms;
+        let Some(entry) = step.state.get(&self.key)? else { return Ok(false) };
+        self.current = entry.count;
+        self.has_ordinary_times = match entry.values.first() {
+            Some(Value::Boolean(stored)) => *stored,
+            _ => self.current != i64::MIN && self.current <= step.now_ms,
+        };
+        Ok(true)
+    }
+
+    /// Stores the first watermark of a partition.
+    pub(super) fn begin_at(&mut self, watermark: i64, step: &mut StepContext<'_>) -> Outcome {
+        self.current = watermark;
+        self.store(step)
+    }
+
     fn store(&self, step: &mut StepContext<'_>) -> Outcome {
         step.watermark = self.current;
         let values = vec![Value::Boolean(self.has_ordinary_times)];
-        step.state.put(Self::KEY, StateEntry { count: self.current, values, needed_until: None })
+        step.state.put(&self.key, StateEntry { count: self.current, values, needed_until: None })
     }
 
     /// Moves the watermark for a row with the event time `time`, by the rules above.
@@ -92,14 +120,7 @@ impl Watermark {
 
 impl Operator for Watermark {
     fn start(&mut self, step: &mut StepContext<'_>) -> Outcome {
-        if let Some(entry) = step.state.get(Self::KEY)? {
-            self.current = entry.count;
-            self.has_ordinary_times = match entry.values.first() {
-                Some(Value::Boolean(stored)) => *stored,
-                _ => self.current != i64::MIN && self.current <= step.now_ms,
-            };
-        }
-        self.active_at_ms = step.now_ms;
+        self.load(step)?;
         step.watermark = self.current;
         Ok(())
     }
@@ -110,7 +131,7 @@ impl Operator for Watermark {
             self.observe(time, step.now_ms);
             if time < self.current {
                 let late_ms = self.current - time;
-                let partition = step.partition;
+                let partition = step.input_partition;
                 (self.reporter)(
                     ReportKind::Late,
                     format!(

@@ -10,7 +10,7 @@ use tidemill_sql_standard::{SESSION_END, sql_type};
 use super::properties::{Distribution, Properties};
 use super::{ViewOptions, sessions};
 use crate::plan::{
-    AggregateCall, Field, Node, NodeId, Operator, Ordering, Ranking, Reach, ViewPlan, WindowCall,
+    AggregateCall, Execution, Field, Node, NodeId, Operator, Ordering, Ranking, Reach, ViewPlan, WindowCall,
 };
 use crate::scalar::Scalar;
 use crate::{Functions, explain};
@@ -24,6 +24,7 @@ const MAX_SMALL_TOP: u64 = 16;
 pub(super) struct Graph<'a> {
     pub(super) functions: &'a Functions,
     partitions: i32,
+    execution: Execution,
     emits_final: bool,
     nodes: Vec<Node>,
     properties: Vec<Properties>,
@@ -31,8 +32,8 @@ pub(super) struct Graph<'a> {
 
 impl<'a> Graph<'a> {
     pub(super) fn new(functions: &'a Functions, options: &ViewOptions) -> Self {
-        let &ViewOptions { partitions, emits_final, .. } = options;
-        Self { functions, partitions, emits_final, nodes: Vec::new(), properties: Vec::new() }
+        let &ViewOptions { partitions, execution, emits_final, .. } = options;
+        Self { functions, partitions, execution, emits_final, nodes: Vec::new(), properties: Vec::new() }
     }
 
     pub(super) fn node(&self, id: NodeId) -> &Node {
@@ -137,9 +138,11 @@ impl<'a> Graph<'a> {
         self.add(Operator::Unnest { columns, keeps_null, keeps_empty }, vec![input], fields, properties)
     }
 
-    /// Returns whether a node runs in the only task that a repartition topic would have.
+    /// Returns whether a node runs in the only task of the view, or in the only one that a repartition topic would have.
     fn is_in_only_task(&self, id: NodeId) -> bool {
-        self.partitions == 1 && !matches!(self.properties[id].distribution, Distribution::Source(2..))
+        let has_one_partition =
+            self.partitions == 1 && !matches!(self.properties[id].distribution, Distribution::Source(2..));
+        has_one_partition || !self.execution.is_partitioned()
     }
 
     fn exchange(&mut self, input: NodeId, keys: Option<Vec<usize>>) -> NodeId {
@@ -351,6 +354,7 @@ impl<'a> Graph<'a> {
         ViewPlan {
             version: ViewPlan::VERSION,
             settings,
+            execution: self.execution,
             partitions: self.partitions,
             nodes,
             fields,

@@ -25,10 +25,11 @@ use futures_util::FutureExt as _;
 use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::catalog::Catalog;
 use tidemill_sql_standard::{
-    BatchScope, CURRENT_ROWS, PlannedQuery, PlanningBudget, StandardQuery, plan_query, source_columns,
-    source_schema,
+    BatchScope, CURRENT_ROWS, PlannedQuery, PlanningBudget, StandardQuery, clock_function, plan_query,
+    source_columns, source_schema,
 };
 
+use super::time_conditions::{misplaced_clock, with_view_clock};
 use super::{hidden_subquery, unsupported};
 use crate::Functions;
 
@@ -60,7 +61,7 @@ pub(super) fn plan(
 ) -> Result<(LogicalPlan, Vec<SelectedColumn>)> {
     let planned = resolve(query, catalog, functions, None)?;
     let columns = planned.columns.clone();
-    let plan = planned.into_plan()?;
+    let plan = planned.into_plan()?.transform_up_with_subqueries(with_view_clock)?.data;
     plan.apply_with_subqueries(|node| {
         check_interval_order(node)?;
         node.apply_expressions(|expression| expression.apply(check_deterministic))
@@ -95,6 +96,10 @@ fn rank_distinct_on(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
 /// A retraction must compute the same values as the insertion did.
 fn check_deterministic(expression: &Expr) -> Result<TreeNodeRecursion> {
     match expression {
+        _ if clock_function(expression).is_some() => Ok(TreeNodeRecursion::Continue),
+        Expr::ScalarFunction(call) if ["now", "current_date"].contains(&call.name()) => {
+            misplaced_clock(call.name())
+        }
         Expr::ScalarFunction(call) if call.func.signature().volatility != Volatility::Immutable => {
             let name = call.name().split('(').next().unwrap_or_default().to_uppercase();
             let advice = "whose result changes between calls; call it when reading the view, or use STATE_TTL to keep recent rows";

@@ -7,6 +7,7 @@
 //! `hidden_subquery` keeps subqueries away from DataFusion's rules, and `subquery` turns them into joins. `scalars` and `calls`
 //! convert expressions, and `scans` reads the sources. `properties` tracks keys and time bounds, `joins` plans joins,
 //! `ordered` plans window functions and limits, and `sessions` the aggregation of session windows.
+//! `time_conditions` plans the comparisons with the current time.
 
 mod calls;
 mod graph;
@@ -20,6 +21,7 @@ mod scalars;
 mod scans;
 mod sessions;
 mod subquery;
+mod time_conditions;
 mod translate;
 
 use std::collections::BTreeMap;
@@ -40,7 +42,7 @@ use self::scans::Scans;
 use self::translate::Translator;
 use super::Functions;
 use super::operators;
-use super::plan::{Field, NodeId, ViewPlan};
+use super::plan::{Execution, Field, NodeId, ViewPlan};
 
 /// The settings that shape a plan.
 #[derive(Debug, Clone, Default)]
@@ -48,6 +50,7 @@ pub(crate) struct ViewOptions {
     /// New names for the first columns of the query.
     pub(crate) column_names: Vec<Arc<str>>,
     pub partitions: i32,
+    pub(crate) execution: Execution,
     /// The partition count of each source's topic, by the name of the source.
     pub source_partitions: BTreeMap<Arc<str>, i32>,
     pub(crate) watermark_delay: Option<Duration>,

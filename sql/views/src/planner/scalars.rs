@@ -4,9 +4,10 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Column, DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::expr::Like;
 use datafusion::logical_expr::{Expr, ExprSchemable};
-use tidemill_sql_standard::{PostgresFunction, Template, arrow_type};
+use tidemill_sql_standard::{PostgresFunction, Template, arrow_type, clock_function};
 
 use super::hidden_subquery::HiddenSubquery;
+use super::time_conditions::misplaced_clock;
 use super::unsupported;
 use crate::plan::Field;
 use crate::scalar::{Function, Literal, Scalar};
@@ -131,6 +132,9 @@ impl ColumnScope<'_> {
                 list.negated,
                 self.call(Function::In, [&*list.expr].into_iter().chain(&list.list))?,
             )),
+            Expr::ScalarFunction(_) if let Some(function) = clock_function(expression) => {
+                misplaced_clock(function)
+            }
             Expr::ScalarFunction(_) if HiddenSubquery::of(expression).is_some() => {
                 let planned = self.subqueries.iter().find(|(known, _)| known == expression);
                 planned.map_or_else(

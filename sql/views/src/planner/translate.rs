@@ -14,6 +14,7 @@ use super::relation::{Correlation, Relation};
 use super::scalars::{ColumnScope, as_type};
 use super::scans::Scans;
 use super::subquery::{Comparison, DependentJoin};
+use super::time_conditions::{TimeCondition, called_clock};
 use super::{ordered, unsupported};
 use crate::plan::{Field, JoinKind, NodeId};
 use crate::scalar::{Function, Scalar};
@@ -248,8 +249,8 @@ impl<'a, 'b> Translator<'a, 'b> {
         schema: &DFSchema,
     ) -> Result<Relation> {
         let width = relation.width;
-        // The plain conditions reduce the rows that are joined with subqueries.
-        conditions.sort_by_key(|condition| has_subquery(condition));
+        // The plain conditions reduce the rows that are joined with subqueries, or stored until their time comes.
+        conditions.sort_by_key(|condition| (has_subquery(condition), called_clock(condition).is_some()));
         for condition in conditions {
             let (test, kind) = if let Expr::Not(test) = condition {
                 (&**test, JoinKind::Anti)
@@ -259,7 +260,11 @@ impl<'a, 'b> Translator<'a, 'b> {
             let is_join = |usage| {
                 usage == SubqueryUsage::Exists || (usage != SubqueryUsage::Scalar && kind == JoinKind::Semi)
             };
-            relation = if let Some((subquery, arguments)) =
+            relation = if let Some(timed) = TimeCondition::of(condition)? {
+                let (extended, operands) = self.stored(relation, &timed.operands(), schema)?;
+                let (input, columns) = extended.with_columns(self.graph, &operands)?;
+                timed.apply(self.graph, input, &columns)?
+            } else if let Some((subquery, arguments)) =
                 HiddenSubquery::of(test).filter(|(subquery, _)| is_join(subquery.usage))
             {
                 let extended = self.extend(relation, arguments, schema)?;
@@ -311,7 +316,9 @@ impl<'a, 'b> Translator<'a, 'b> {
             return self.lateral_join(left, join, &lateral, conditions);
         }
         let right = self.relation(&join.right)?;
-        let is_later = |condition: &&Expr| kind == JoinKind::Inner && has_subquery(condition);
+        let is_later = |condition: &&Expr| {
+            kind == JoinKind::Inner && (has_subquery(condition) || called_clock(condition).is_some())
+        };
         let (later, conditions): (Vec<&Expr>, Vec<&Expr>) = conditions.into_iter().partition(is_later);
         let fields =
             [&self.graph.fields(left.node)[..left.width], &self.graph.fields(right.node)[..right.width]]

@@ -14,6 +14,7 @@ mod scan;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use datafusion::error::DataFusionError;
 use tidemill_sql_core::row_encoding::RowSerde;
 use tidemill_sql_core::value::Row;
@@ -28,7 +29,9 @@ use self::batch::ChangeBatch;
 use self::failure_stores::{can_fail, failure_stores};
 use crate::operators::{
     self, FailureCounter, Message, OperatorHost, PortMessage, ReportKind, Reporter, StateEntrySerde,
+    WholeTopic,
 };
+use crate::ordered_rows::{OrderedReader, OrderedWriter};
 use crate::plan::{NodeId, Operator};
 use crate::{Functions, View};
 
@@ -52,6 +55,14 @@ fn store_name(id: NodeId) -> Arc<str> {
 
 fn rejected(error: DataFusionError) -> LoweringError {
     LoweringError::View { message: error.message().into_owned() }
+}
+
+/// Returns the topic of a node that scans all of its partitions in one task.
+fn whole_topic(lowering: &Lowering, view: &View, id: NodeId) -> Option<WholeTopic> {
+    let Operator::Scan(scan) = &view.plan.nodes[id].operator else { return None };
+    let name = Arc::clone(&view.sources[&scan.source].topic.name);
+    let partitions = lowering.problems.partitioned_topic(&name).map_or(1, |topic| topic.partitions);
+    (!view.plan.execution.is_partitioned()).then_some(WholeTopic { name, partitions })
 }
 
 /// Adds a view to the topology, and returns the upserts of its rows.
@@ -91,7 +102,9 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
                 topic.lower(&outputs[node.inputs[0]], ChangeBatch::new(emitted))
             }
             _ => {
-                let create = operators::compile(plan, id, &functions, &reporter).map_err(rejected)?;
+                let scanned = node.inputs.first().and_then(|input| whole_topic(lowering, view, *input));
+                let create =
+                    operators::compile(plan, id, &functions, &reporter, scanned).map_err(rejected)?;
                 let count = node.inputs.len();
                 let tagged = node.inputs.iter().enumerate().map(|(port, input)| {
                     outputs[*input].map_values(move |message| PortMessage { port, message })
@@ -127,10 +140,17 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
     }
     let keys = KeySerde::new(&step.schema, &step.key_format)?;
     let key = plan.key.clone();
-    builder.add_state_store(StoreBuilder::<Key, Row>::key_value(STORE, keys.clone(), RowSerde));
     add_store(result::DUPLICATES);
-    lowering.keep(MaterializedTable::of_rows(keys));
-    Ok(Flow::Stream(
-        root.process(move || result::UpsertProcessor::new(key.clone()), &[STORE, result::DUPLICATES]),
-    ))
+    let ordered = (!plan.execution.is_partitioned()).then(|| OrderedWriter::new(view.indexed_columns()));
+    if ordered.is_some() {
+        builder.add_state_store(StoreBuilder::<Bytes, Row>::key_value(STORE, bytes(), RowSerde));
+        lowering.keep(MaterializedTable::of_ordered_rows(keys, Arc::new(OrderedReader::new(view))));
+    } else {
+        builder.add_state_store(StoreBuilder::<Key, Row>::key_value(STORE, keys.clone(), RowSerde));
+        lowering.keep(MaterializedTable::of_rows(keys));
+    }
+    Ok(Flow::Stream(root.process(
+        move || result::UpsertProcessor::new(key.clone(), ordered.clone()),
+        &[STORE, result::DUPLICATES],
+    )))
 }

@@ -23,8 +23,10 @@ pub(super) fn lower(
 ) -> Result<Messages, LoweringError> {
     let source = &view.sources[&scan.source];
     // All scans of a topic get the rows that the first one decodes.
-    let needs_all_columns = source.has_change_events() || view.shares_topic(source);
-    let mut needed = if needs_all_columns { Needed::Whole } else { Needed::default() };
+    let needs_all_columns = view.shares_topic(source);
+    // The stored rows of a partitioned view have all columns of their change events.
+    let has_whole_rows = source.has_change_events() && view.plan.execution.is_partitioned();
+    let mut needed = if needs_all_columns || has_whole_rows { Needed::Whole } else { Needed::default() };
     let names = scan
         .columns
         .iter()
@@ -86,7 +88,7 @@ impl Processor<Key, Option<Row>, (), Message> for ScanProcessor {
         self.record_count += 1;
         let upsert = [
             Value::Boolean(record.value.is_some()),
-            Value::Integer(context.task_id().partition),
+            Value::Integer(context.input_partition()),
             Value::Bigint(self.record_count),
             Value::Bigint(record.timestamp),
         ];

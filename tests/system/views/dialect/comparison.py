@@ -92,8 +92,8 @@ class CapturedDatabase:
         self._numbers = itertools.count()
         self.verdicts = Verdicts()
         bootstrap = deployment.broker.addresses["kafka"]
-        worker = deployment.start("connect", [TIDEMILL, "connect", "--bootstrap-server", bootstrap, "--listen", "127.0.0.1:0"])
-        self.connect = RestClient(worker.addresses["connect"])
+        self.worker = deployment.start("connect", [TIDEMILL, "connect", "--bootstrap-server", bootstrap, "--listen", "127.0.0.1:0"])
+        self.connect = RestClient(self.worker.addresses["connect"])
         url = f"postgres://postgres@127.0.0.1:{database.info.port}/{database.info.dbname}"
         config = {"connector.class": "tidemill.PostgresSource", "url": url, "slot.name": database.info.dbname}
         self.connect.call("PUT", f"/connectors/{name}/config", config)

@@ -11,8 +11,8 @@ from system.views.dialect.comparison import captured
 from system.views.oracle import read
 
 CASES = Path(__file__).with_name("application")
-# The queries that no view supports: one calls now(), and one is recursive.
-NO_VIEWS = ["last_30", "tree"]
+# No view supports a recursive query.
+NO_VIEWS = ["tree"]
 # Postgres fails on this expression, so it has no result to compare with.
 OVERFLOW = "cents::smallint"
 EXPRESSIONS_PER_VIEW = 8
@@ -44,7 +44,7 @@ class Applications(unittest.TestCase):
                 pipeline.compare_views()
                 database.execute((CASES / "changes.sql").read_text())
                 pipeline.compare_views()
-                for query in [*queries, named["last_30"]]:
+                for query in queries:
                     pipeline.compare_batch(query)
                 require(not pipeline.verdicts.report(), pipeline.verdicts.report())
                 self.check_overflow(pipeline.deployment.sql)

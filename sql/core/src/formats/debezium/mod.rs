@@ -39,7 +39,7 @@ pub(super) use write::zoned_text;
 
 use self::schema::ConnectSchema;
 use super::{Features, Format, FormatError, JsonWriter, RowFormat, json};
-use crate::schema::{Column, Namespace};
+use crate::schema::{Column, Namespace, Needed};
 use crate::value::Value;
 
 pub const NAME: &str = "DEBEZIUM_JSON";
@@ -79,6 +79,7 @@ pub(super) const FORMAT: Format = Format {
             .collect();
         Ok(Box::new(ChangeEvents {
             columns: columns.to_vec(),
+            needed: Needed::Whole,
             is_key,
             reads_envelope: options.properties.contains_key(ENVELOPE),
             head,
@@ -93,14 +94,31 @@ type Object<'a> = BTreeMap<String, &'a RawValue>;
 
 struct ChangeEvents {
     columns: Vec<Column>,
+    /// The other columns of a value are read as null.
+    needed: Needed,
     is_key: bool,
     reads_envelope: bool,
     /// The constant JSON prefix that precedes the row in every written record.
     head: String,
     /// The columns that are written as ISO 8601 with a zone.
     zoned: Vec<bool>,
-    /// The last schema read, as text and parsed. Consecutive records nearly always share it.
-    last_schema: Mutex<Option<(Box<str>, Arc<ConnectSchema>)>>,
+    /// Consecutive records nearly always share their schema.
+    last_schema: Mutex<Option<Arc<KnownSchema>>>,
+}
+
+/// The schema of an earlier record.
+struct KnownSchema {
+    text: Box<str>,
+    parsed: ConnectSchema,
+}
+
+impl KnownSchema {
+    /// Returns the fields of the payload of a record that has this schema in Connect's layout. The schema, which is most of
+    /// the record, is compared and not parsed.
+    fn payload_fields<'a>(&self, bytes: &'a [u8]) -> Option<Object<'a>> {
+        let after_schema = bytes.strip_prefix(br#"{"schema":"#)?.strip_prefix(self.text.as_bytes())?;
+        serde_json::from_slice(after_schema.strip_prefix(br#","payload":"#)?.strip_suffix(b"}")?).ok()
+    }
 }
 
 /// A key or value without its wrapper.
@@ -133,30 +151,47 @@ impl<'a> Payload<'a> {
 }
 
 impl ChangeEvents {
-    fn schema(&self, json: &RawValue) -> Result<Arc<ConnectSchema>, FormatError> {
+    fn schema(&self, json: &RawValue) -> Result<Arc<KnownSchema>, FormatError> {
         let mut last = self.last_schema.lock();
-        if let Some((_, schema)) = last.as_ref().filter(|(text, _)| **text == *json.get()) {
-            return Ok(Arc::clone(schema));
+        if let Some(known) = last.as_ref().filter(|known| *known.text == *json.get()) {
+            return Ok(Arc::clone(known));
         }
-        let schema = Arc::new(ConnectSchema::parse(json)?);
-        *last = Some((json.get().into(), Arc::clone(&schema)));
-        Ok(schema)
+        let known = KnownSchema { text: json.get().into(), parsed: ConnectSchema::parse(json)? };
+        Ok(Arc::clone(last.insert(Arc::new(known))))
     }
 
     fn read_record(&self, bytes: &[u8]) -> Result<Option<Vec<Value>>, FormatError> {
+        let last = self.last_schema.lock().clone();
+        if let Some(known) = last
+            && let Some(fields) = known.payload_fields(bytes)
+        {
+            return self.read_fields(&fields, Some(&known.parsed));
+        }
         let payload = Payload::of(bytes)?;
         if is_null(payload.value) {
             return Ok(None);
         }
-        let schema = payload.schema.map(|json| self.schema(json)).transpose()?;
-        let schema = schema.as_deref();
+        let known = payload.schema.map(|json| self.schema(json)).transpose()?;
+        let schema = known.as_ref().map(|known| &known.parsed);
         match (object(payload.value), &self.columns[..]) {
-            (Some(fields), _) if self.is_key => read::key(&self.columns, &fields, schema).map(Some),
-            (Some(fields), _) if self.reads_envelope => read::row(&self.columns, &fields, schema).map(Some),
-            (Some(fields), _) => read::change(&self.columns, &fields, schema),
+            (Some(fields), _) => self.read_fields(&fields, schema),
             // The transform ExtractField$Key leaves the bare value.
             (None, [only]) if self.is_key => Ok(Some(vec![read::value(payload.value, schema, &only.kind)?])),
             (None, _) => Err(FormatError::NotAnObject),
+        }
+    }
+
+    fn read_fields(
+        &self,
+        fields: &Object<'_>,
+        schema: Option<&ConnectSchema>,
+    ) -> Result<Option<Vec<Value>>, FormatError> {
+        if self.is_key {
+            read::key(&self.columns, fields, schema).map(Some)
+        } else if self.reads_envelope {
+            read::row(&self.columns, &self.needed, fields, schema).map(Some)
+        } else {
+            read::change(&self.columns, &self.needed, fields, schema)
         }
     }
 }
@@ -164,6 +199,14 @@ impl ChangeEvents {
 impl RowFormat for ChangeEvents {
     fn read(&self, bytes: Option<&[u8]>) -> Result<Option<Vec<Value>>, FormatError> {
         bytes.map_or(Ok(None), |bytes| self.read_record(bytes))
+    }
+
+    fn need_only(&mut self, needed: &Needed) {
+        self.needed = needed.clone();
+    }
+
+    fn validates_unneeded_columns(&self) -> bool {
+        false
     }
 
     fn write(&self, values: &[Value], output: &mut Vec<u8>) -> Result<bool, FormatError> {

@@ -12,7 +12,7 @@ use super::schema::ConnectSchema;
 use super::{Object, is_null, object};
 use crate::formats::FormatError;
 use crate::formats::scalar::{BASE64, decimal, from_text};
-use crate::schema::{Column, SqlType};
+use crate::schema::{Column, Needed, SqlType};
 use crate::value::{Decimal, Rounding, Value};
 
 const DAY_MS: i64 = 86_400_000;
@@ -78,6 +78,7 @@ pub(super) fn has_more_digits(kind: &SqlType, as_text: impl FnOnce() -> Option<V
 /// Reads the row after a change; `None` for a delete. An event without an envelope is the row itself.
 pub(super) fn change(
     columns: &[Column],
+    needed: &Needed,
     event: &Object<'_>,
     schema: Option<&ConnectSchema>,
 ) -> Result<Option<Vec<Value>>, FormatError> {
@@ -87,24 +88,28 @@ pub(super) fn change(
     let text = |name: &str| event.get(name).map(|json| json.get().trim_matches('"'));
     if !is_envelope {
         let is_deleted = text("__deleted") == Some("true");
-        return if is_deleted { Ok(None) } else { row(columns, event, schema).map(Some) };
+        return if is_deleted { Ok(None) } else { row(columns, needed, event, schema).map(Some) };
     }
     match (text("op"), event.get("after").and_then(|after| object(after))) {
         (Some("d"), _) => Ok(None),
         (Some("t"), _) => Err(FormatError::Truncate),
-        (_, Some(after)) => row(columns, &after, schema.and_then(|schema| schema.field("after"))).map(Some),
+        (_, Some(after)) => {
+            row(columns, needed, &after, schema.and_then(|schema| schema.field("after"))).map(Some)
+        }
         (_, None) => Err(FormatError::MissingRow),
     }
 }
 
 pub(super) fn row(
     columns: &[Column],
+    needed: &Needed,
     fields: &Object<'_>,
     schema: Option<&ConnectSchema>,
 ) -> Result<Vec<Value>, FormatError> {
-    let read = |Column { name, kind, .. }: &Column| match find(fields, name) {
+    let read = |Column { name, kind, .. }: &Column| match needed.of(name).and_then(|_| find(fields, name)) {
         Some((_, json)) if is_placeholder(json) => Ok(unavailable()),
-        _ => field(fields, schema, name, kind),
+        Some((found, json)) => column_value(json, schema.and_then(|schema| schema.field(found)), name, kind),
+        None => Ok(Value::Null),
     };
     columns.iter().map(read).collect()
 }
@@ -124,7 +129,16 @@ fn field(
     kind: &SqlType,
 ) -> Result<Value, FormatError> {
     let Some((found, json)) = find(fields, name) else { return Ok(Value::Null) };
-    value(json, schema.and_then(|schema| schema.field(found)), kind)
+    column_value(json, schema.and_then(|schema| schema.field(found)), name, kind)
+}
+
+fn column_value(
+    json: &RawValue,
+    schema: Option<&ConnectSchema>,
+    name: &str,
+    kind: &SqlType,
+) -> Result<Value, FormatError> {
+    value(json, schema, kind)
         .map_err(|reason| FormatError::Column { name: name.to_string(), reason: Box::new(reason) })
 }
 
@@ -187,7 +201,7 @@ fn scalar(
     kind: &SqlType,
 ) -> Option<Result<Value, FormatError>> {
     let logical = schema.and_then(ConnectSchema::logical);
-    let string = parsed::<String>(json);
+    let string = json.get().starts_with('"').then(|| parsed::<String>(json)).flatten();
     let number = json.get().parse::<i64>().ok();
     let digits = decimal_digits(json, string.as_deref(), schema);
     let is_text = string.is_some();

@@ -37,6 +37,8 @@ impl RecordReader {
         let time = source.timestamp.as_ref().map(|timestamp| EventTime::new(timestamp, source, &columns));
         let time = time.transpose()?.map(Arc::new);
         let key_schemas = KeySchemas::of(source, problems).map(Arc::new);
+        // An unreadable column of a change event is an error, as in the query that maintains the table.
+        let needed = if source.has_change_events() { &Needed::Whole } else { needed };
         let value = SourceSerde::new(source, needed, None)?.guarded(source, problems);
         let value_format = Some(value.format());
         let mut extension =

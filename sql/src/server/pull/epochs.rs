@@ -1,0 +1,401 @@
+//! Chooses the epoch at which a query reads a view, and waits for it.
+//!
+//! * A read sees the latest complete epoch. A view has none until its backfill has ended.
+//! * A query over several views of one source reads them at one position of that source, which is not before the latest epoch
+//!   of any of them. So successive queries never go back in time.
+//! * `tidemill.read.min.lsn` and `tidemill.read.your.writes` make a read wait for a later epoch.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidemill_client::Properties;
+use tidemill_cuts::{SourceMarks, TopicCut, application_cut_topic};
+use tidemill_environment::{Clock, SystemClock};
+use tidemill_sql_ksql::engine::{QueryError, STORE, TableState};
+use tidemill_sql_standard::Offsets;
+use tidemill_streams::{Application, EpochStatus, StoreSnapshot};
+use tokio::task::block_in_place;
+
+use super::table_rows::PullQueries;
+use crate::server::persistent::running_query::RunningQuery;
+use crate::server::persistent::topic_offsets::ends;
+use crate::server::persistent::unread::has_read;
+use crate::server::request::Request;
+
+/// The property of a query with the positions at which it reads its views, as JSON. It is forwarded to other servers.
+const POSITIONS: &str = "ksql.query.pull.positions";
+/// The property of the scan of a view with the description of the rows that it needs. It is forwarded too.
+pub(crate) const SEEK: &str = "ksql.query.pull.seek";
+const MIN_LSN: &str = "tidemill.read.min.lsn";
+const READ_YOUR_WRITES: &str = "tidemill.read.your.writes";
+const TIMEOUT: &str = "tidemill.read.timeout.ms";
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+const PAUSE: Duration = Duration::from_millis(5);
+
+/// The snapshots that one query has chosen, by the name of their view, so that it reads each view at one epoch.
+pub(crate) type ChosenSnapshots = Mutex<BTreeMap<Arc<str>, Arc<StoreSnapshot>>>;
+
+/// What the settings of a query demand of the epochs that it reads.
+struct EpochDemands {
+    positions: SourceMarks,
+    min_lsn: Option<u64>,
+    reads_own_writes: bool,
+    timeout: Duration,
+    clock: SystemClock,
+    began: Duration,
+}
+
+/// Parses an LSN such as `16/B374D848`.
+fn parse_lsn(text: &str) -> Option<u64> {
+    let (high, low) = text.trim().split_once('/')?;
+    let half = |digits: &str| u32::from_str_radix(digits, 16).ok().map(u64::from);
+    Some(half(high)? << 32 | half(low)?)
+}
+
+impl EpochDemands {
+    fn of(properties: &Properties) -> Result<Self, QueryError> {
+        let given =
+            |name: &str| properties.get(name).map(|value| value.trim()).filter(|value| !value.is_empty());
+        let lsn = |text: &str| {
+            parse_lsn(text).ok_or_else(|| QueryError::InvalidLsn { key: MIN_LSN, text: text.to_owned() })
+        };
+        let clock = SystemClock::new();
+        Ok(Self {
+            positions: given(POSITIONS).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default(),
+            min_lsn: given(MIN_LSN).map(lsn).transpose()?,
+            reads_own_writes: given(READ_YOUR_WRITES).is_some_and(|value| value.eq_ignore_ascii_case("true")),
+            timeout: given(TIMEOUT)
+                .and_then(|millis| millis.parse().ok())
+                .map_or(DEFAULT_TIMEOUT, Duration::from_millis),
+            began: clock.now().monotonic,
+            clock,
+        })
+    }
+
+    /// Returns the positions that concern a view with these sources.
+    fn positions_for(&self, sources: &SourceMarks) -> SourceMarks {
+        let mut positions = self.positions.clone();
+        positions.retain(|source, _| sources.len() == 1 && sources.contains_key(source));
+        positions
+    }
+
+    /// Returns whether a state includes the demanded LSN. The state of a view that has just started may not name its source.
+    fn has_lsn(&self, sources: &SourceMarks, follows_source: bool) -> bool {
+        let is_reached = |lsn: u64| sources.values().all(|mark| mark.position >= lsn);
+        self.min_lsn.is_none_or(|lsn| is_reached(lsn) && !(follows_source && sources.is_empty()))
+    }
+
+    /// Pauses before the next attempt, and returns whether there is time for one.
+    fn pause(&self, request: &Request) -> bool {
+        let has_time = self.clock.now().monotonic < self.began + self.timeout;
+        if !has_time || request.must_not_wait || request.is_abandoned() {
+            return false;
+        }
+        block_in_place(|| std::thread::sleep(PAUSE));
+        true
+    }
+}
+
+/// The read of one view.
+pub(super) struct ViewRead<'a> {
+    queries: &'a PullQueries,
+    view: &'a RunningQuery,
+    request: &'a Request,
+    demands: EpochDemands,
+}
+
+impl<'a> ViewRead<'a> {
+    /// Returns `None` unless a query maintains a view in epochs.
+    pub(super) fn of(
+        queries: &'a PullQueries,
+        view: &'a RunningQuery,
+        properties: &Properties,
+        request: &'a Request,
+    ) -> Result<Option<Self>, QueryError> {
+        let sink = &view.started.query.sink;
+        let demands = EpochDemands::of(properties)?;
+        if view.started.runs_in_epochs() {
+            return Ok(Some(Self { queries, view, request, demands }));
+        }
+        if sink.is_view() && (demands.min_lsn.is_some() || demands.reads_own_writes) {
+            return Err(QueryError::CannotWait { name: sink.name.to_string() });
+        }
+        Ok(None)
+    }
+
+    fn name(&self) -> &Arc<str> {
+        &self.view.started.query.sink.name
+    }
+
+    fn late(&self, is_backfilling: bool, status: Option<&EpochStatus>) -> QueryError {
+        let name = self.name().to_string();
+        let cause = status.and_then(|status| status.warnings.last()).map(|warning| format!(" ({warning})"));
+        let cause = cause.unwrap_or_default();
+        if is_backfilling {
+            QueryError::Backfilling { name, cause }
+        } else {
+            QueryError::EpochTimeout { name, timeout_ms: self.demands.timeout.as_millis(), cause }
+        }
+    }
+
+    /// Returns the state that this server has of the view.
+    pub(super) fn local_state(&self, application: &Application) -> Result<TableState, QueryError> {
+        if let Some(chosen) = self.request.snapshots.lock().get(self.name()) {
+            return Ok(self.state_at(chosen));
+        }
+        let mut input_ends = None;
+        while !application.open_partitions(STORE).is_empty() {
+            let ends = match &input_ends {
+                Some(ends) => ends,
+                None => input_ends.insert(self.input_ends(self.view)?),
+            };
+            let status = application.epoch_status();
+            let sources = status.as_ref().and_then(|status| status.sources.as_ref());
+            if let Some((status, sources)) = status.as_ref().zip(sources)
+                && self.demands.has_lsn(sources, status.follows_source)
+                && ends
+                    .iter()
+                    .all(|(partition, end)| status.read_offsets.get(partition).copied().unwrap_or(0) >= *end)
+                && let Some(snapshot) = application.snapshot(&self.demands.positions_for(sources))
+            {
+                self.note_problems(status, sources);
+                let mut chosen = self.request.snapshots.lock();
+                return Ok(self.state_at(chosen.entry(Arc::clone(self.name())).or_insert(snapshot)));
+            }
+            if !self.demands.pause(self.request) {
+                return Err(self.late(sources.is_none(), status.as_ref()));
+            }
+        }
+        Ok(TableState::Absent)
+    }
+
+    fn state_at(&self, snapshot: &Arc<StoreSnapshot>) -> TableState {
+        TableState::Snapshot {
+            snapshot: Arc::clone(snapshot),
+            seek: self.request.properties.get(SEEK).cloned(),
+        }
+    }
+
+    fn note_problems(&self, status: &EpochStatus, sources: &SourceMarks) {
+        for warning in &status.warnings {
+            self.request.inherited.note(&format!("in the query that maintains `{}`, {warning}", self.name()));
+        }
+        self.note_ignored_lsn(sources);
+    }
+
+    fn note_ignored_lsn(&self, sources: &SourceMarks) {
+        if self.demands.min_lsn.is_some() && sources.is_empty() {
+            let name = self.name();
+            self.request.inherited.note(&format!(
+                "{MIN_LSN} has no effect on `{name}`, which follows the cuts of no connector"
+            ));
+        }
+    }
+
+    /// Returns the offsets that a view must have read to include all writes so far, if the query demands that. The views that
+    /// it reads must have them first.
+    fn input_ends(&self, view: &RunningQuery) -> Result<Offsets, QueryError> {
+        if !self.demands.reads_own_writes {
+            return Ok(Offsets::new());
+        }
+        if self.request.must_not_wait {
+            return Err(self.late(false, None));
+        }
+        let plan = &view.started.query.plan;
+        for source in plan.sources().into_iter().filter(|source| source.is_view()) {
+            match self.queries.serving_view(&source.name) {
+                Some(upstream) if upstream.started.runs_in_epochs() => self.await_inputs(&upstream)?,
+                _ => return Err(QueryError::CannotWait { name: source.name.to_string() }),
+            }
+        }
+        Ok(block_in_place(|| ends(&self.queries.context.admin, &plan.topics()))?)
+    }
+
+    /// Waits until a view, on any server, has committed all writes so far.
+    fn await_inputs(&self, view: &RunningQuery) -> Result<(), QueryError> {
+        let ends = self.input_ends(view)?;
+        let has_committed = || has_read(&self.queries.context, view.application_id(), &ends).unwrap_or(false);
+        while !ends.is_empty() && !block_in_place(has_committed) {
+            if !self.demands.pause(self.request) {
+                return Err(self.late(false, None));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the end offset of each partition at the epoch to read, for a view whose rows are only in its topic.
+    pub(super) fn topic_ends(&self) -> Result<TopicCut, QueryError> {
+        self.await_inputs(self.view)?;
+        let follower = &self.queries.context.cuts;
+        let ticket = follower.request_sync();
+        let cut_topic = application_cut_topic(self.view.application_id());
+        let topic = &*self.view.started.query.sink.topic.name;
+        loop {
+            let history = follower.history();
+            let latest = history.settled(&cut_topic, topic).next();
+            let is_current = history.latest(&cut_topic, topic).is_some_and(|part| part.is_settled);
+            if let Some(latest) = latest.filter(|_| follower.is_synced(ticket))
+                && self.demands.has_lsn(&latest.sources, false)
+                && (is_current || !self.demands.reads_own_writes)
+            {
+                let wanted = self.demands.positions_for(&latest.sources);
+                if let Some(cut) = history.settled(&cut_topic, topic).find(|cut| cut.has_positions(&wanted)) {
+                    self.note_ignored_lsn(&cut.sources);
+                    return Ok(cut.topics[topic].clone());
+                }
+            }
+            let is_backfilling = latest.is_none();
+            drop(history);
+            if !self.demands.pause(self.request) {
+                let status = self.view.application().ok().and_then(Application::epoch_status);
+                return Err(self.late(is_backfilling, status.as_ref()));
+            }
+        }
+    }
+}
+
+impl PullQueries {
+    fn serving_view(&self, name: &str) -> Option<Arc<RunningQuery>> {
+        self.persistent.get(self.commands.current().serving_query(name)?.0)
+    }
+
+    /// Returns the states at which a view can be read, latest first.
+    fn readable_states(&self, view: &RunningQuery) -> Vec<SourceMarks> {
+        if let Some(application) = local_application(view) {
+            // The state that a view has restored does not name its source.
+            let follows_source = application.epoch_status().is_none_or(|status| status.follows_source);
+            let mut states = application.recent_epochs();
+            states.retain(|sources| !(follows_source && sources.is_empty()));
+            return states;
+        }
+        let history = self.context.cuts.history();
+        let settled = history
+            .settled(&application_cut_topic(view.application_id()), &view.started.query.sink.topic.name);
+        settled.map(|cut| cut.sources.clone()).collect()
+    }
+
+    /// Keeps the chosen epochs of the views on this server, whose scans may start much later.
+    fn hold_snapshots(&self, views: &[Arc<RunningQuery>], request: &Request) -> Result<(), QueryError> {
+        let properties = self.commands.properties(&request.properties);
+        for view in views {
+            if let Some(application) = local_application(view) {
+                let demands = EpochDemands::of(&properties)?;
+                ViewRead { queries: self, view, request, demands }.local_state(application)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Chooses the positions at which a query reads its views, and adds them to its properties. If the views of a source have
+    /// none in common in time, each is read at its latest epoch, with a warning.
+    pub(crate) fn align_views<'a>(
+        &self,
+        names: impl Iterator<Item = &'a str>,
+        request: &mut Request,
+    ) -> Result<(), QueryError> {
+        let mut views: Vec<_> = names.filter_map(|name| self.serving_view(name)).collect();
+        views.retain(|view| view.started.runs_in_epochs());
+        if views.len() < 2 {
+            return Ok(());
+        }
+        let demands = EpochDemands::of(&self.commands.properties(&request.properties))?;
+        if demands.reads_own_writes {
+            for view in &views {
+                let demands = EpochDemands::of(&self.commands.properties(&request.properties))?;
+                ViewRead { queries: self, view, request, demands }.await_inputs(view)?;
+            }
+        }
+        let needs_cuts =
+            demands.reads_own_writes || views.iter().any(|view| local_application(view).is_none());
+        let ticket = needs_cuts.then(|| self.context.cuts.request_sync());
+        let mut floors = BTreeMap::new();
+        loop {
+            if ticket.is_none_or(|ticket| self.context.cuts.is_synced(ticket)) {
+                let states: Vec<Vec<SourceMarks>> =
+                    views.iter().map(|view| self.readable_states(view)).collect();
+                if let Some(positions) = common_positions(&states, &mut floors, demands.min_lsn) {
+                    let json =
+                        serde_json::to_string(&positions).expect("numbers and strings can be serialized");
+                    request.properties.insert(POSITIONS.to_owned(), json);
+                    return self.hold_snapshots(&views, request);
+                }
+            }
+            if !demands.pause(request) {
+                request.inherited.note(
+                    "the views were read at different states of their source, because one of them is behind; see SHOW \
+                     MATERIALIZED VIEWS",
+                );
+                return Ok(());
+            }
+        }
+    }
+}
+
+/// Returns the application of a view whose store is on this server.
+fn local_application(view: &RunningQuery) -> Option<&Application> {
+    let (_, application) = view.kept().ok()??;
+    application.epoch_status().map(|_| application)
+}
+
+/// Returns a position of each source that all its views have, given the `states` of each view, latest first. `floors` keeps
+/// the latest position that any view of a source had at the first call, or `min_position`; no earlier one is chosen.
+fn common_positions(
+    states: &[Vec<SourceMarks>],
+    floors: &mut BTreeMap<String, u64>,
+    min_position: Option<u64>,
+) -> Option<SourceMarks> {
+    let mut groups: BTreeMap<&String, Vec<&[SourceMarks]>> = BTreeMap::new();
+    for of_view in states {
+        let latest = of_view.first()?;
+        if let Some(source) = latest.keys().next().filter(|_| latest.len() == 1) {
+            groups.entry(source).or_default().push(of_view);
+        }
+    }
+    let mut positions = SourceMarks::new();
+    for (source, views) in groups.into_iter().filter(|(_, views)| views.len() > 1) {
+        let position = |state: &SourceMarks| state.get(source).map(|mark| mark.position);
+        let latest = views.iter().filter_map(|states| position(&states[0])).chain(min_position).max()?;
+        let floor = *floors.entry(source.clone()).or_insert(latest);
+        let is_common = |state: &&SourceMarks| {
+            let wanted = position(state);
+            wanted >= Some(floor)
+                && views.iter().all(|states| states.iter().any(|other| position(other) == wanted))
+        };
+        positions.extend(views[0].iter().find(is_common)?.clone());
+    }
+    Some(positions)
+}
+
+#[cfg(test)]
+mod tests {
+    use tidemill_cuts::SourceMark;
+
+    use super::*;
+
+    fn states(positions: &[u64]) -> Vec<SourceMarks> {
+        let state =
+            |position: &u64| [("shop".to_owned(), SourceMark { position: *position, time_ms: 0 })].into();
+        positions.iter().map(state).collect()
+    }
+
+    #[test]
+    fn the_common_position_is_not_before_the_latest_epoch_of_a_view() {
+        let mut floors = BTreeMap::new();
+        let mut common = |one: &[u64], other: &[u64]| {
+            common_positions(&[states(one), states(other)], &mut floors, None)
+                .map(|marks| marks["shop"].position)
+        };
+        assert_eq!(common(&[5, 3], &[4, 3]), None);
+        assert_eq!(common(&[9, 6, 5, 3], &[7, 6, 4, 3]), Some(6));
+    }
+
+    #[test]
+    fn an_lsn_has_two_hexadecimal_halves() {
+        assert_eq!(
+            ["16/B374D848", "0/0", "16", "1/100000000"].map(parse_lsn),
+            [Some(0x16_B374_D848), Some(0), None, None]
+        );
+    }
+}

@@ -1,0 +1,177 @@
+//! Reads the rows of a view by key, by a scan, or by a seek in its key or in a complete index.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use tidemill_sql_core::value::{Row, Value};
+use tidemill_sql_ksql::engine::{Key, OrderedRows, STORE, StoredRows, WantedRows};
+use tidemill_streams::serde::SerdeError;
+use tidemill_streams::{ReadOnlyKeyValueStore, StateError, StoreEntry};
+
+use super::seek::{AccessPath, ByteRange, Seek};
+use super::{ENTRIES, MARKERS, ROWS, after, index_prefix, row_key};
+use crate::View;
+use crate::encoding::{Reader, are_equal};
+use crate::plan::Field;
+
+/// Pages start small, because most seeks need few rows.
+const FIRST_PAGE_ENTRIES: usize = 16;
+const MAX_PAGE_ENTRIES: usize = 1_024;
+
+type Store = ReadOnlyKeyValueStore<Bytes, Row>;
+type ViewRow = StoreEntry<Key, Row>;
+
+pub(crate) struct OrderedReader {
+    fields: Vec<Field>,
+    /// None if the key is generated.
+    key_columns: Vec<usize>,
+    indexes: Vec<Vec<usize>>,
+}
+
+fn corrupt() -> StateError {
+    let source =
+        SerdeError::Invalid { type_name: "the rows of a view", reason: "the data is corrupt".to_owned() };
+    StateError::Serde { store: STORE.to_owned(), source }
+}
+
+fn view_row(entry: StoreEntry<Bytes, Row>) -> Result<ViewRow, StateError> {
+    let key = Reader(&entry.key[1..]).rest().ok_or_else(corrupt)?;
+    Ok(StoreEntry { key: Key::new([Value::structure(key)]), value: entry.value, timestamp: entry.timestamp })
+}
+
+fn row_of(store: &Store, key: &[Value]) -> Result<Option<ViewRow>, StateError> {
+    store.get(&row_key(key))?.map(view_row).transpose()
+}
+
+impl OrderedReader {
+    pub(crate) fn new(view: &View) -> Self {
+        Self {
+            fields: view.plan.fields.clone(),
+            key_columns: view.plan.key.clone().unwrap_or_default(),
+            indexes: view.indexed_columns(),
+        }
+    }
+
+    /// Starts the read of the key, or of a complete index that is better.
+    fn seek(&self, store: Store, seek: Seek) -> Result<SeekCursor, StateError> {
+        let mut best = seek.path(&self.key_columns);
+        let mut index = None;
+        for columns in &self.indexes {
+            let path = seek.path(&[&columns[..], &self.key_columns].concat());
+            let is_complete = || {
+                store
+                    .get(&index_prefix(MARKERS, columns).into())
+                    .map(|marker| marker.is_some_and(|marker| marker.value.is_empty()))
+            };
+            if path.quality > best.quality && is_complete()? {
+                best = path;
+                index = Some(columns);
+            }
+        }
+        let AccessPath { ranges, quality } = best;
+        let prefix = index.map_or_else(|| vec![ROWS], |columns| index_prefix(ENTRIES, columns));
+        let within =
+            |range: ByteRange| [&prefix[..], &range.start].concat()..[&prefix[..], &range.end].concat();
+        Ok(SeekCursor {
+            ranges: ranges.into_iter().map(within).collect(),
+            index: index.map(|columns| IndexLayout { prefix_bytes: prefix.len(), columns: columns.len() }),
+            is_ordered: quality.is_ordered,
+            store,
+            seek,
+            page: VecDeque::new(),
+            page_entries: FIRST_PAGE_ENTRIES,
+            returned: 0,
+            last: None,
+        })
+    }
+}
+
+impl OrderedRows for OrderedReader {
+    fn read(&self, store: Store, wanted: WantedRows<'_>) -> Result<StoredRows, StateError> {
+        match wanted {
+            WantedRows::Keys(keys) => {
+                let found = keys
+                    .iter()
+                    .filter_map(|key| row_of(&store, key.values().first()?.elements()).transpose());
+                Ok(Box::new(found.collect::<Result<Vec<_>, _>>()?.into_iter().map(Ok)))
+            }
+            WantedRows::Seek(text) if let Some(seek) = Seek::read(text, &self.fields) => {
+                let mut cursor = self.seek(store, seek)?;
+                Ok(Box::new(std::iter::from_fn(move || cursor.next_row().transpose())))
+            }
+            _ => Ok(Box::new(store.scan(&[ROWS], Some(&after(&[ROWS])))?.map(|entry| view_row(entry?)))),
+        }
+    }
+}
+
+/// What precedes the key of the row in an entry of an index.
+struct IndexLayout {
+    prefix_bytes: usize,
+    columns: usize,
+}
+
+/// The position of a seek in a snapshot.
+struct SeekCursor {
+    store: Store,
+    seek: Seek,
+    index: Option<IndexLayout>,
+    is_ordered: bool,
+    /// The keys that remain to be read after `page`.
+    ranges: VecDeque<ByteRange>,
+    page: VecDeque<StoreEntry<Bytes, Row>>,
+    page_entries: usize,
+    returned: usize,
+    /// The last returned row.
+    last: Option<Row>,
+}
+
+impl SeekCursor {
+    fn next_row(&mut self) -> Result<Option<ViewRow>, StateError> {
+        while let Some(entry) = self.next_entry()? {
+            let row = match &self.index {
+                Some(index) => {
+                    let values = Reader(&entry.key[index.prefix_bytes..]).rest().ok_or_else(corrupt)?;
+                    row_of(&self.store, &values[index.columns..])?.ok_or_else(corrupt)?
+                }
+                None => view_row(entry)?,
+            };
+            if self.is_after_first_rows(&row.value) {
+                self.ranges.clear();
+                self.page.clear();
+            } else if self.seek.matches(&row.value) {
+                self.returned += 1;
+                self.last = Some(row.value.clone());
+                return Ok(Some(row));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns whether enough rows were returned, and this one does not tie with the last of them.
+    fn is_after_first_rows(&self, row: &[Value]) -> bool {
+        let Some((column, first)) = self.seek.first.as_ref().filter(|_| self.is_ordered) else {
+            return false;
+        };
+        let ties = |last: &Row| are_equal(&last[*column..=*column], &row[*column..=*column]);
+        self.returned >= first.count && !self.last.as_ref().is_some_and(ties)
+    }
+
+    fn next_entry(&mut self) -> Result<Option<StoreEntry<Bytes, Row>>, StateError> {
+        let is_reversed =
+            self.is_ordered && self.seek.first.as_ref().is_some_and(|(_, first)| first.is_descending);
+        while self.page.is_empty()
+            && let Some(mut range) = self.ranges.pop_front()
+        {
+            self.page = self.store.page(&range.start, &range.end, is_reversed, self.page_entries)?.into();
+            let Some(last) = self.page.get(self.page_entries - 1) else { continue };
+            if is_reversed {
+                range.end = last.key.to_vec();
+            } else {
+                range.start = [&last.key[..], &[0]].concat();
+            }
+            self.ranges.push_front(range);
+            self.page_entries = MAX_PAGE_ENTRIES.min(self.page_entries * 8);
+        }
+        Ok(self.page.pop_front())
+    }
+}

@@ -1,0 +1,143 @@
+"""Ranges, first pages and indexed filters of a view equal Postgres's, while indexes are built, dropped and inherited.
+
+WRITE_FIXTURE=NAME writes stored/epochs/NAME.tar.gz with the current binary. An existing file records an earlier version and is never replaced.
+"""
+
+import random
+import unittest
+from pathlib import Path
+
+import psycopg
+
+from system.support.checks import eventually
+from system.views.deployment import Deployment, fixtures, postgres
+from system.views.oracle import compare, read
+
+STORED = Path(__file__).with_name("stored") / "epochs"
+STORED_LAST_ID = 100
+TABLE = "CREATE TABLE t (id INT PRIMARY KEY, g BIGINT, name TEXT, moment TIMESTAMPTZ, price NUMERIC(8, 2))"
+INSERT = """INSERT INTO t SELECT n, NULLIF(n % 23, 5) - 3, NULLIF('n' || n * 7 % 40, 'n9'), timestamptz '2026-01-01 00:00Z' + n % 300 * interval '1.000001 s',
+    n * 37 % 500 / 4.0 FROM generate_series({}, {}) n"""
+VIEWS = {
+    "v": "SELECT * FROM t WHERE moment < now()",
+    "pairs": "SELECT g, name, count(*) AS id, max(moment) AS moment, min(price) AS price FROM t GROUP BY g, name",
+    "keyless": "SELECT id % 50 AS id, g, name, moment, price FROM t WHERE id < 500",
+}
+INDEXES = ["v (g)", "v (name, moment)", "v (moment DESC)", "v USING btree (price)", "pairs (id)", "keyless (g, id)"]
+CONSTANTS = {
+    "id": ["-40", "0", "3", "17", "2999", "5000000000"],
+    "g": ["-3", "-1", "0", "2", "19", "NULL"],
+    "name": ["''", "'n1'", "'n14'", "'n3'", "'n9'"],
+    "moment": ["'2026-01-01 00:00:07.000007Z'", "'2026-01-01 00:00:07.000008Z'", "'2026-01-01 00:04:00Z'"],
+    "price": ["0", "9.25", "9.251", "120"],
+}
+
+
+def random_query(generator):
+    def condition():
+        column = generator.choice(list(CONSTANTS))
+        one, other = generator.choices(CONSTANTS[column], k=2)
+        comparison = generator.choice(["=", "=", "<", "<=", ">", ">=", "<>"])
+        forms = [f"{column} {comparison} {one}"] * 3 + [f"{one} {comparison} {column}", f"{column} BETWEEN {one} AND {other}"]
+        return generator.choice([*forms, f"{column} IN ({one}, {other})", f"({column} < {one} OR {column} = {other})"])
+
+    where = " AND ".join(condition() for _ in range(generator.randint(0, 2))) or "true"
+    first = f"{generator.choice(list(CONSTANTS))} {generator.choice(['', 'DESC'])} {generator.choice(['', 'NULLS FIRST', 'NULLS LAST'])}"
+    page = f"LIMIT {generator.choice([0, 1, 5, 40, 200])} OFFSET {generator.choice([0, 0, 3])}"
+    return f"SELECT * FROM {generator.choice(['v', *VIEWS])} WHERE {where} ORDER BY {first}, id, g, name, moment, price {page}"
+
+
+class Indexes(unittest.TestCase):
+    def setUp(self):
+        self.database = self.enterContext(postgres())
+        self.random = random.Random(0)
+
+    def execute(self, statement):
+        self.database.execute(statement)
+        self.deployment.sql.execute(statement)
+
+    def create_views(self, last_id):
+        self.execute(TABLE)
+        self.execute(INSERT.format(-50, last_id))
+        for name, query in VIEWS.items():
+            self.execute(f"CREATE MATERIALIZED VIEW {name} AS {query}")
+
+    def compare_queries(self, count):
+        for name in VIEWS:
+            self.database.execute(f"REFRESH MATERIALIZED VIEW {name}")
+            expected = self.database.execute(f"SELECT * FROM {name}").fetchall()
+            eventually(lambda n=name, e=expected: compare(read(self.deployment.sql, f"SELECT * FROM {n}"), e))
+        for _ in range(count):
+            query = random_query(self.random)
+            server = self.random.choice(self.deployment.servers)
+            self.assertEqual(eventually(lambda s=server, q=query: read(s, q)), self.database.execute(query).fetchall(), query)
+
+    def change_rows(self, remainder):
+        self.execute(f"UPDATE t SET g = id % 4, name = NULL, price = price + 1 WHERE id % 9 = {remainder}")
+        self.execute(f"DELETE FROM t WHERE id % 31 = {remainder}")
+
+    def test_reads_equal_postgres_while_indexes_change(self):
+        self.deployment = self.enterContext(Deployment(servers=2, dialect=None))
+        # A build takes several steps.
+        self.create_views(4500)
+        self.compare_queries(40)
+        for index in INDEXES:
+            self.execute(f"CREATE INDEX ON {index}")
+        self.change_rows(1)
+        self.compare_queries(150)
+        listing = "SELECT tablename, indexname, replace(indexdef, ' DESC', '') FROM pg_indexes WHERE schemaname = 'public' AND tablename <> 't'"
+        compare(read(self.deployment.sql, listing), self.database.execute(listing).fetchall())
+        self.execute("DROP INDEX v_g_idx, v_price_idx")
+        self.change_rows(2)
+        self.execute("CREATE INDEX again ON v (g)")
+        self.deployment.sql.kill()
+        self.deployment.sql.start()
+        self.change_rows(3)
+        self.compare_queries(60)
+        self.deployment.sql.execute("REFRESH MATERIALIZED VIEW v")
+        self.compare_queries(30)
+        compare(read(self.deployment.sql, listing), self.database.execute(listing).fetchall())
+
+    def test_an_index_that_cannot_work_is_rejected_or_reported(self):
+        sql = self.enterContext(Deployment(dialect=None)).sql
+        sql.execute(TABLE)
+        sql.execute("CREATE MATERIALIZED VIEW v AS SELECT id, g, price::float8 AS ratio FROM t")
+        sql.execute("CREATE MATERIALIZED VIEW spread WITH (EXECUTION='PARTITIONED') AS SELECT id FROM t")
+        sql.execute("CREATE INDEX by_group ON v (g)")
+        sql.execute("CREATE INDEX IF NOT EXISTS by_group ON v (id)")
+        sql.execute("DROP INDEX IF EXISTS missing")
+        for statement, message in {
+            "CREATE INDEX by_group ON v (id)": "already exists",
+            "CREATE INDEX ON v (gg)": "GG does not exist",
+            "CREATE INDEX ON v (ratio)": "of type DOUBLE is not supported",
+            "CREATE INDEX ON t (g)": "create a materialized view over it",
+            "CREATE INDEX ON spread (id)": "partitioned execution",
+            "CREATE INDEX ON v (g) WHERE id > 1": "Syntax Error",
+            "CREATE UNIQUE INDEX ON v (g)": "not supported",
+            "DROP INDEX missing": "does not exist",
+        }.items():
+            with self.subTest(statement), self.assertRaisesRegex(psycopg.Error, message):
+                sql.execute(statement)
+        notices = []
+        sql.connection.add_notice_handler(lambda notice: notices.append(notice.message_primary))
+        sql.execute("CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT id FROM t")
+        self.assertRegex("".join(notices), "indexes are dropped.*BY_GROUP")
+
+    def write(self, path):
+        # The stored groups have a static member, which a new server must wait out.
+        with Deployment(dialect=None, options=["-Xksql.streams.session.timeout.ms=6000"]) as self.deployment:
+            self.create_views(STORED_LAST_ID)
+            for index in INDEXES:
+                self.execute(f"CREATE INDEX ON {index}")
+            self.compare_queries(100)
+            self.deployment.store(path)
+
+    def test_stored_views_retract_their_rows_and_index_entries(self):
+        for fixture in fixtures(STORED, self.write):
+            with self.subTest(fixture.name), postgres() as self.database, Deployment(dialect=None, stored=fixture) as self.deployment:
+                self.database.execute(f"{TABLE}; {INSERT.format(-50, STORED_LAST_ID)}")
+                for name, query in VIEWS.items():
+                    self.database.execute(f"CREATE MATERIALIZED VIEW {name} AS {query}")
+                self.compare_queries(20)
+                self.change_rows(1)
+                self.compare_queries(40)
