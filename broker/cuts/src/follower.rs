@@ -26,6 +26,7 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
 /// A new cut topic is fetched only after the running fetch has ended.
 const FETCH_WAIT: Duration = Duration::from_millis(100);
 const POLL: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const BACKOFF: Duration = Duration::from_millis(200);
 const CHECK_INTERVAL: Duration = Duration::from_millis(2);
 /// A sync starts again after this many checks, because a cut topic may have been deleted meanwhile.
@@ -166,6 +167,12 @@ impl CutFollower {
             ),
         };
         format!("the result does not advance, because {cause}")
+    }
+
+    /// Ends the reading and closes its connections, so that they do not outlive the cluster.
+    pub fn stop(&self) {
+        self.shared.stop_requested.notify_one();
+        self.shared.consumer.blocking().close(CLOSE_TIMEOUT);
     }
 
     fn start_thread(&self) {

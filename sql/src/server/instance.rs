@@ -171,6 +171,7 @@ impl Instance {
             scope.spawn(|| self.open_queries.stop());
             self.persistent.stop();
         });
+        self.context.cuts.stop();
     }
 }
 
