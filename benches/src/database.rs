@@ -1,12 +1,15 @@
 //! Starts the Postgres and OpenSearch servers for connector benchmarks, with the same scripts as the tests.
 
 use std::io::{BufRead, BufReader, Write};
+use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 
+use crate::clients::Ran;
 use crate::clock;
+use crate::process::Cpu;
 
 /// Time limit for Postgres to notice that a worker has disconnected.
 const GONE: Duration = Duration::from_secs(60);
@@ -51,7 +54,7 @@ pub(crate) struct Database {
 impl Database {
     pub(crate) fn start() -> anyhow::Result<Self> {
         let service = Service::start("postgres", &[])?;
-        let mut command = client("psql", &service);
+        let mut command = client("psql", port(&service));
         command.args(["--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--set=ON_ERROR_STOP=1"]);
         let mut session = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("psql")?;
         let input = session.stdin.take().context("psql has an input")?;
@@ -115,7 +118,30 @@ impl Database {
 
     /// Returns a `pgbench` command for this server.
     pub(crate) fn pgbench(&self) -> Command {
-        client("pgbench", &self.service)
+        client("pgbench", self.port())
+    }
+
+    /// Runs a pgbench script on one connection, and returns the time and the CPU time of its server process.
+    pub(crate) fn run_script(&mut self, file: &Path, script: &str, transactions: u64) -> anyhow::Result<Ran> {
+        let postmaster = self.run("SELECT split_part(pg_read_file('postmaster.pid'), E'\\n', 1)")?;
+        let before = Cpu::of_ended_children(&postmaster)?;
+        let started = clock::now();
+        run_pgbench(self.port(), file, script, transactions)?;
+        let seconds = started.elapsed().as_secs_f64();
+        let has_ended = || {
+            Ok(Some(Cpu::of_ended_children(&postmaster)?)
+                .filter(|after| after.total() > before.total() + seconds / 10.0))
+        };
+        let after = clock::until(GONE, Duration::from_millis(10), has_ended)
+            .context("the server process does not end")?;
+        let user_seconds = after.user - before.user;
+        Ok(Ran {
+            records: transactions,
+            seconds,
+            user_seconds,
+            system_seconds: after.system - before.system,
+            ..Ran::default()
+        })
     }
 
     pub(crate) fn port(&self) -> &str {
@@ -139,9 +165,21 @@ pub(crate) fn insert_orders(table: &str, first: &str, last: &str) -> String {
     )
 }
 
-fn client(program: &str, service: &Service) -> Command {
+/// Runs a script with prepared statements on one connection to a loopback port. `file` is where it is written.
+pub(crate) fn run_pgbench(port: &str, file: &Path, script: &str, transactions: u64) -> anyhow::Result<()> {
+    std::fs::write(file, script)?;
+    let mut command = client("pgbench", port);
+    command
+        .args(["--no-vacuum", "--protocol=prepared", &format!("--transactions={transactions}"), "--file"])
+        .arg(file);
+    let output = command.output().context("pgbench")?;
+    ensure!(output.status.success(), "pgbench has failed: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(())
+}
+
+fn client(program: &str, port: &str) -> Command {
     let mut command = Command::new(program);
-    let server = [("PGHOST", "127.0.0.1"), ("PGPORT", port(service)), ("PGUSER", "postgres")];
+    let server = [("PGHOST", "127.0.0.1"), ("PGPORT", port), ("PGUSER", "postgres")];
     command.envs(server).env("PGDATABASE", "postgres");
     command
 }

@@ -21,6 +21,16 @@ pub(crate) struct Cpu {
 impl Cpu {
     /// Returns the CPU time of a running process; `self` is this one.
     pub(crate) fn of(process: &str) -> anyhow::Result<Self> {
+        Self::read(process, 11)
+    }
+
+    /// Returns the CPU time of the children of a process that have ended.
+    pub(crate) fn of_ended_children(process: &str) -> anyhow::Result<Self> {
+        Self::read(process, 13)
+    }
+
+    /// Reads the user time at a position in `stat`, and the system time after it.
+    fn read(process: &str, position: usize) -> anyhow::Result<Self> {
         let text = std::fs::read_to_string(format!("/proc/{process}/stat"))?;
         // The name in parentheses may contain spaces, so count fields after it.
         let rest = text.rsplit_once(')').context("stat has no name")?.1;
@@ -28,7 +38,7 @@ impl Cpu {
             let ticks: f64 = rest.split_whitespace().nth(index).context("stat is short")?.parse()?;
             Ok(ticks / TICKS_PER_SECOND)
         };
-        Ok(Self { user: field(11)?, system: field(12)? })
+        Ok(Self { user: field(position)?, system: field(position + 1)? })
     }
 
     pub(crate) fn total(self) -> f64 {

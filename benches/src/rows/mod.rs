@@ -15,6 +15,7 @@ mod produce;
 mod repair;
 mod schemas;
 mod secured;
+mod shop;
 mod sink;
 mod source;
 mod sql_latency;
@@ -22,6 +23,7 @@ mod sql_load;
 mod sql_start;
 mod state;
 mod streams;
+mod view_reads;
 mod views;
 
 use crate::bench::Bench;
@@ -51,6 +53,8 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
     ("connect", connect::measure),
     ("sources", source::measure),
     ("sinks", sink::measure),
+    ("shop", shop::measure),
+    ("view reads", view_reads::measure),
     ("streams growth", streams::measure_growth),
     ("views growth", views::measure),
     ("queries growth", sql_load::measure_growth),

@@ -1,0 +1,96 @@
+//! Measures reads of a view of a million rows beside the same materialized view in Postgres, with pgbench and prepared statements.
+
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use serde_json::json;
+
+use crate::bench::{Bench, Plan};
+use crate::clients::Ran;
+use crate::clock;
+use crate::database::{Database, run_pgbench};
+use crate::figures::{Sample, cost, rate};
+use crate::nexmark::JsonTopicWriter;
+use crate::peers::{Side, free_port};
+use crate::sql_server::SqlServer;
+
+const ROWS: u64 = 1_000_000;
+const ROWS_PER_CUSTOMER: u64 = 10;
+const QUERIES: u64 = 10_000;
+const VIEW: &str = "CREATE MATERIALIZED VIEW v AS SELECT id, customer, amount * 2 AS amount, note FROM t; CREATE INDEX ON v (customer);";
+/// The variable `k` is both an id and a customer.
+const READS: [(&str, &str); 4] = [
+    ("reads/key lookup", "SELECT * FROM v WHERE id = :k"),
+    ("reads/range of ten keys", "SELECT * FROM v WHERE id BETWEEN :k AND :last"),
+    ("reads/first page", "SELECT * FROM v ORDER BY id LIMIT 10"),
+    ("reads/indexed filter", "SELECT * FROM v WHERE customer = :k"),
+];
+
+fn sample(ran: &Ran) -> Sample {
+    let queries = ran.records as f64;
+    vec![
+        (cost("CPU µs per query"), ran.cpu_seconds() * 1e6 / queries),
+        (rate("queries per s"), queries / ran.seconds),
+    ]
+}
+
+pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
+    if !READS.iter().any(|(name, _)| bench.wants(name)) {
+        return Ok(());
+    }
+    let rows = bench.settings.records(ROWS);
+    let customers = rows / ROWS_PER_CUSTOMER;
+    let mut database = Database::start()?;
+    database.run(&format!(
+        "CREATE TABLE t AS SELECT n::bigint AS id, n::bigint % {customers} AS customer, n::bigint AS amount, 'note ' || n AS note \
+         FROM generate_series(0, {rows} - 1) n; {VIEW} CREATE UNIQUE INDEX ON v (id); VACUUM ANALYZE"
+    ))?;
+    bench.with_broker(|broker, dir| {
+        let mut writer = JsonTopicWriter::create(broker, "t", 1)?;
+        for id in 0..rows {
+            let value = json!({ "customer": id % customers, "amount": id, "note": format!("note {id}") });
+            writer.send(Some(&id.to_be_bytes()), &value, 1)?;
+        }
+        writer.flush()?;
+        let port = free_port()?.to_string();
+        let listener = format!("tidemill.postgres.listener=127.0.0.1:{port}");
+        let mut server =
+            SqlServer::start_with(broker, dir, "reads", &[&listener, "tidemill.dialect=postgres"])?;
+        server.execute(&format!(
+            "CREATE TABLE t (id BIGINT PRIMARY KEY, customer BIGINT, amount BIGINT, note STRING) \
+             WITH (kafka_topic='t', key_format='KAFKA', value_format='JSON'); {VIEW}"
+        ))?;
+        server.wait_for_view()?;
+        await_quiet(&server)?;
+        let count = server.client()?.lines("SELECT COUNT(*) FROM v WHERE customer = 7;")?.pop();
+        ensure!(
+            count == Some(format!("[{ROWS_PER_CUSTOMER}]")),
+            "the count of a customer's rows is {count:?}"
+        );
+        let file = bench.folder("read.sql");
+        let queries = bench.settings.records(QUERIES);
+        for (name, query) in READS {
+            let script = format!("\\set k random(0, {customers} - 1)\n\\set last :k + 9\n{query};");
+            bench.compare(Plan::new(name, "Postgres").warm_ups(1), |side| {
+                if side == Side::Peer {
+                    return database.run_script(&file, &script, queries).map(|ran| sample(&ran));
+                }
+                let first = server.mark()?;
+                run_pgbench(&port, &file, &script, queries)?;
+                Ok(sample(&server.spent(queries, first, server.mark()?)?))
+            });
+        }
+        Ok(())
+    })
+}
+
+/// Waits until the server has ended its compactions, whose CPU time would count for the queries.
+fn await_quiet(server: &SqlServer) -> anyhow::Result<()> {
+    let mut earlier = None;
+    clock::until(Duration::from_secs(300), Duration::from_secs(1), || {
+        let now = server.mark()?;
+        let Some(earlier) = earlier.replace(now) else { return Ok(None) };
+        Ok((server.spent(1, earlier, now)?.cpu_seconds() < 0.1).then_some(()))
+    })
+    .context("the SQL server stays busy")
+}
