@@ -58,6 +58,8 @@ impl CutPublisher {
         let topic = connector_cut_topic(&job.id.connector);
         let mut config = job.shared.config.producer(&job.connector_config).map_err(TaskError::Client)?;
         config.linger = Duration::ZERO;
+        // The same thread must create a deleted cut topic again.
+        config.max_block = REFRESH_INTERVAL;
         config.compression = Compression::Lz4;
         let producer = Producer::connect_without_topic_creation(config).map_err(TaskError::Client)?;
         let inspector = job.inspector()?;
@@ -144,6 +146,14 @@ struct CutWriter {
 impl CutWriter {
     /// Runs until the task ends, or one of its records is not written.
     fn run(mut self, messages: &Receiver<CutMessage>) {
+        // An earlier cut would find no cut topic, or tell the readers that the connector has no topics.
+        let Ok(CutMessage::Announce(topics, outcome)) = messages.recv() else { return };
+        let announced = self.announce(topics);
+        let has_failed = announced.is_err();
+        drop(outcome.send(announced));
+        if has_failed {
+            return;
+        }
         let mut refreshed_at = self.now();
         loop {
             match messages.recv_timeout(self.log.time_until_due(self.now())) {
