@@ -100,6 +100,7 @@ impl<'a> Shop<'a> {
             "url": url,
             "table.include.list": TABLES.map(|table| format!("public.{table}")).join(","),
             "topic.creation.default.partitions": partitions.to_string(),
+            "topic.creation.default.replication.factor": "-1",
         });
         worker.create("shop", &source)?;
         let server = SqlServer::start_with(broker, dir, "shop", &["tidemill.dialect=postgres"])?;
