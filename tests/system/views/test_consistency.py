@@ -137,8 +137,9 @@ def run_round(seed, deployment, database, target):
         with Periodic(history.transfer, 0.01):
             time.sleep(3)
         history.await_final_state(target)
-    print(f"seed {seed}: {sum(map(len, history.seen.values()))} reads", flush=True)
-    return [f"seed {seed}: {violation}" for violation in history.violations()]
+    found = [f"seed {seed}: {violation}" for violation in history.violations()]
+    print(f"seed {seed}: {sum(map(len, history.seen.values()))} reads, {len(found)} violations", *found, sep="\n", flush=True)
+    return found
 
 
 class Consistency(unittest.TestCase):
