@@ -81,10 +81,13 @@ impl EpochDemands {
         positions
     }
 
-    /// Returns whether a state includes the demanded LSN. The state of a view that has just started may not name its source.
-    fn has_lsn(&self, sources: &SourceMarks, follows_source: bool) -> bool {
-        let is_reached = |lsn: u64| sources.values().all(|mark| mark.position >= lsn);
-        self.min_lsn.is_none_or(|lsn| is_reached(lsn) && !(follows_source && sources.is_empty()))
+    /// Returns whether a state includes the demanded LSN, and can be matched with the chosen positions. The state of a view
+    /// that has just started may not name its source.
+    fn accepts(&self, sources: &SourceMarks, follows_source: bool) -> bool {
+        if follows_source && sources.is_empty() {
+            return self.min_lsn.is_none() && self.positions.is_empty();
+        }
+        self.min_lsn.is_none_or(|lsn| sources.values().all(|mark| mark.position >= lsn))
     }
 
     /// Pauses before the next attempt, and returns whether there is time for one.
@@ -154,7 +157,7 @@ impl<'a> ViewRead<'a> {
             let status = application.epoch_status();
             let sources = status.as_ref().and_then(|status| status.sources.as_ref());
             if let Some((status, sources)) = status.as_ref().zip(sources)
-                && self.demands.has_lsn(sources, status.follows_source)
+                && self.demands.accepts(sources, status.follows_source)
                 && ends
                     .iter()
                     .all(|(partition, end)| status.read_offsets.get(partition).copied().unwrap_or(0) >= *end)
@@ -237,7 +240,7 @@ impl<'a> ViewRead<'a> {
             let latest = history.settled(&cut_topic, topic).next();
             let is_current = history.latest(&cut_topic, topic).is_some_and(|part| part.is_settled);
             if let Some(latest) = latest.filter(|_| follower.is_synced(ticket))
-                && self.demands.has_lsn(&latest.sources, false)
+                && self.demands.accepts(&latest.sources, history.has_sources(&cut_topic))
                 && (is_current || !self.demands.reads_own_writes)
             {
                 let wanted = self.demands.positions_for(&latest.sources);
@@ -263,17 +266,21 @@ impl PullQueries {
 
     /// Returns the states at which a view can be read, latest first.
     fn readable_states(&self, view: &RunningQuery) -> Vec<SourceMarks> {
-        if let Some(application) = local_application(view) {
-            // The state that a view has restored does not name its source.
-            let follows_source = application.epoch_status().is_none_or(|status| status.follows_source);
-            let mut states = application.recent_epochs();
-            states.retain(|sources| !(follows_source && sources.is_empty()));
-            return states;
-        }
-        let history = self.context.cuts.history();
-        let settled = history
-            .settled(&application_cut_topic(view.application_id()), &view.started.query.sink.topic.name);
-        settled.map(|cut| cut.sources.clone()).collect()
+        let cut_topic = application_cut_topic(view.application_id());
+        let mut follows_source = self.context.cuts.history().has_sources(&cut_topic);
+        let mut states = if let Some(application) = local_application(view) {
+            follows_source = application.epoch_status().is_none_or(|status| status.follows_source);
+            application.recent_epochs()
+        } else {
+            let history = self.context.cuts.history();
+            history
+                .settled(&cut_topic, &view.started.query.sink.topic.name)
+                .map(|cut| cut.sources.clone())
+                .collect()
+        };
+        // The state that a view has restored does not name its source.
+        states.retain(|sources| !(follows_source && sources.is_empty()));
+        states
     }
 
     /// Keeps the chosen epochs of the views on this server, whose scans may start much later.
