@@ -257,7 +257,7 @@ pub struct TimeFilter {
     /// If not, it keeps the smaller values.
     pub(crate) keeps_greater: bool,
     pub(crate) keeps_equal: bool,
-    /// An expression over [`Self::clock_fields`], with the type of the value.
+    /// An expression over `clock_fields`, with the type of the value.
     pub bound: Scalar,
     /// A row that is true in this column always passes.
     pub exemption: Option<usize>,
