@@ -12,7 +12,7 @@ use crate::follower::{CutFollower, SyncTicket};
 /// The times of the last known records, in epoch milliseconds.
 type PartitionTimes = BTreeMap<TopicPartition, i64>;
 
-/// What one reader knows about the latest records of its partitions.
+/// The timestamps of the latest records in the partitions of one reader.
 #[derive(Debug, Default)]
 pub struct AppendTimes {
     current: PartitionTimes,

@@ -12,7 +12,7 @@ pub struct EpochOptions {
     pub follower: Arc<CutFollower>,
     /// The key-value store of which [`Application::snapshot`](crate::Application::snapshot) returns snapshots.
     pub store: Option<String>,
-    /// What the application writes to its own cut topic.
+    /// The output topics that the application's own cuts list.
     pub output: EpochOutput,
 }
 

@@ -37,7 +37,7 @@ const PAUSE: Duration = Duration::from_millis(5);
 /// The snapshots that one query has chosen, by the name of their view, so that it reads each view at one epoch.
 pub(crate) type ChosenSnapshots = Mutex<BTreeMap<Arc<str>, Arc<StoreSnapshot>>>;
 
-/// What the settings of a query demand of the epochs that it reads.
+/// The read settings of a query: its minimum source positions and its timeout.
 struct EpochDemands {
     positions: SourceMarks,
     min_lsn: Option<u64>,
@@ -266,18 +266,18 @@ impl PullQueries {
 
     /// Returns the states at which a view can be read, latest first.
     fn readable_states(&self, view: &RunningQuery) -> Vec<SourceMarks> {
-        let cut_topic = application_cut_topic(view.application_id());
-        let mut follows_source = self.context.cuts.history().has_sources(&cut_topic);
-        let mut states = if let Some(application) = local_application(view) {
+        let follows_source;
+        let mut states: Vec<SourceMarks>;
+        if let Some(application) = local_application(view) {
             follows_source = application.epoch_status().is_none_or(|status| status.follows_source);
-            application.recent_epochs()
+            states = application.recent_epochs();
         } else {
+            let cut_topic = application_cut_topic(view.application_id());
             let history = self.context.cuts.history();
-            history
-                .settled(&cut_topic, &view.started.query.sink.topic.name)
-                .map(|cut| cut.sources.clone())
-                .collect()
-        };
+            follows_source = history.has_sources(&cut_topic);
+            let settled = history.settled(&cut_topic, &view.started.query.sink.topic.name);
+            states = settled.map(|cut| cut.sources.clone()).collect();
+        }
         // The state that a view has restored does not name its source.
         states.retain(|sources| !(follows_source && sources.is_empty()));
         states

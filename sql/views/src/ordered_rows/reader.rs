@@ -104,7 +104,7 @@ impl OrderedRows for OrderedReader {
     }
 }
 
-/// What precedes the key of the row in an entry of an index.
+/// The layout of an index entry: a prefix and the indexed columns, before the key of the row.
 struct IndexLayout {
     prefix_bytes: usize,
     columns: usize,
