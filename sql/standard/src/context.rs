@@ -27,7 +27,7 @@ use super::source_table::source_columns;
 use super::statement::StandardQuery;
 use super::user_functions::UserFunctions;
 use super::{
-    bounded, checked_negation, checked_sum, expression_growth, intervals, join_aliases, ksql_aggregates,
+    bounded, checked_integers, checked_sum, expression_growth, intervals, join_aliases, ksql_aggregates,
     postgres, released_results, set_operations, syntax_pass, time_windows,
 };
 
@@ -208,5 +208,5 @@ async fn ksqldb_plan(
     merged.check_plan(&plan)?;
     let plan = set_operations::count_duplicates(plan)?;
     expression_growth::check(&plan)?;
-    intervals::compare_by_length(checked_negation::check_negations(plan, resources)?)
+    intervals::compare_by_length(checked_integers::check_integers(plan, resources)?)
 }

@@ -38,7 +38,7 @@
 
 mod bindings;
 mod bounded;
-mod checked_negation;
+mod checked_integers;
 mod checked_sum;
 mod columns;
 mod context;

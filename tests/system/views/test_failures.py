@@ -59,6 +59,14 @@ class Failures(unittest.TestCase):
         eventually(lambda: compare(read(sql, "SELECT * FROM v"), [(None, None, None, None), (1, 1, 2, 2)]))
         eventually(lambda: require("out of range" in sql.view_warnings(), "no warning"))
 
+    def test_a_bigint_that_rounds_out_of_range_is_reported_in_the_ksqldb_dialect(self):
+        sql = self.enterContext(Deployment()).sql
+        sql.execute("CREATE TABLE t (id INT PRIMARY KEY, n BIGINT, p INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=1)")
+        sql.execute(f"INSERT INTO t VALUES (1, {9 * 10**18}, -19), (2, -1250, -2)")
+        sql.execute("CREATE MATERIALIZED VIEW v AS SELECT id, ROUND(n, -19) AS a, ROUND(n, p) AS b FROM t")
+        eventually(lambda: compare(read(sql, "SELECT * FROM v"), [(1, None, None), (2, 0, -1300)]))
+        eventually(lambda: require("out of range" in sql.view_warnings(), "no warning"))
+
     def test_a_view_of_a_view_with_a_failed_row_warns_too(self):
         sql = self.enterContext(Deployment(dialect=None)).sql
         sql.execute("CREATE TABLE t (id INT PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=1)")

@@ -97,8 +97,7 @@ fn cut(values: &[Value], real: fn(f64) -> f64, to_whole: ToWhole) -> Outcome {
             // Round the printed digits: 1.005 is a tie at the third place, but the nearest double is not.
             match NumberText(*value).to_string().parse() {
                 Ok(digits) => Value::Double(cut_decimal(digits, *places, to_whole)?.to_f64()),
-                // The magnitude is too large to have a fraction, or too small to differ from zero.
-                Err(DecimalError::Overflow) => Value::Double(if value.abs() < 1.0 { 0.0 } else { *value }),
+                Err(DecimalError::Overflow) => Value::Double(cut_mantissa(*value, *places, to_whole)?),
                 Err(error) => return Err(error.into()),
             }
         }
@@ -109,6 +108,17 @@ fn cut(values: &[Value], real: fn(f64) -> f64, to_whole: ToWhole) -> Outcome {
         }
         _ => return mismatch(values),
     })
+}
+
+/// Rounds a finite number that is too large or too small for a decimal, by rounding its mantissa.
+fn cut_mantissa(value: f64, places: i32, to_whole: ToWhole) -> Result<f64, DecimalError> {
+    let text = format!("{value:e}");
+    let (mantissa, exponent) = text.split_once('e').ok_or(DecimalError::Overflow)?;
+    let exponent: i32 = exponent.parse().map_err(|_| DecimalError::Overflow)?;
+    // A mantissa is below 10, so it rounds to zero at the hundreds and further left.
+    let mantissa_places = places.saturating_add(exponent).max(-2);
+    let rounded = cut_decimal(mantissa.parse()?, mantissa_places, to_whole)?;
+    format!("{rounded}e{exponent}").parse().map_err(|_| DecimalError::Overflow)
 }
 
 /// Shifts the decimal point by `places`, rounds to an integer and shifts it back.
