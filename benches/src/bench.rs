@@ -28,6 +28,8 @@ pub(crate) struct Settings {
     scale: f64,
     /// `BENCH_PEERS=0` measures Tidemill alone, for profiling.
     pub(crate) has_peers: bool,
+    /// `BENCH_PARTITIONED=1` runs the Nexmark views with partitioned execution.
+    pub(crate) is_partitioned: bool,
 }
 
 impl Settings {
@@ -42,6 +44,7 @@ impl Settings {
             runs: value("BENCH_RUNS").map_or(Ok(RUNS), |text| text.parse()).context("BENCH_RUNS")?,
             scale: value("BENCH_SCALE").map_or(Ok(1.0), |text| text.parse()).context("BENCH_SCALE")?,
             has_peers: value("BENCH_PEERS").is_none_or(|text| text != "0"),
+            is_partitioned: value("BENCH_PARTITIONED").is_some_and(|text| text != "0"),
         })
     }
 
@@ -49,6 +52,7 @@ impl Settings {
     pub(crate) fn is_standard(&self) -> bool {
         self.rows.is_none()
             && self.has_peers
+            && !self.is_partitioned
             && self.runs == RUNS
             && self.scale == 1.0
             && HEAP_FACTOR.get().is_none()

@@ -201,8 +201,16 @@ impl Query {
     }
 
     /// Returns the statement that creates the view `result`.
-    pub(crate) fn view(&self) -> String {
-        let with = if self.is_final { "WITH (WATERMARK_DELAY='4 SECONDS', EMIT='FINAL')" } else { "" };
+    pub(crate) fn view(&self, is_partitioned: bool) -> String {
+        let mut properties = Vec::new();
+        if self.is_final {
+            properties.push("WATERMARK_DELAY='4 SECONDS', EMIT='FINAL'");
+        }
+        if is_partitioned {
+            properties.push("EXECUTION='PARTITIONED'");
+        }
+        let with =
+            if properties.is_empty() { String::new() } else { format!("WITH ({})", properties.join(", ")) };
         format!("CREATE MATERIALIZED VIEW result {with} AS {};", self.text(Side::Tidemill))
     }
 }

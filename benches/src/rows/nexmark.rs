@@ -46,6 +46,7 @@ pub(super) struct Input<'a> {
     broker: &'a Peer,
     dir: &'a Path,
     records: u64,
+    is_partitioned: bool,
 }
 
 pub(super) fn with_events<T>(
@@ -60,7 +61,7 @@ pub(super) fn with_events<T>(
             nexmark::produce(broker, Events::new(bench.settings.records(events)), partitions, |topic| {
                 query.reads(topic)
             })?;
-        act(Input { query, broker, dir, records })
+        act(Input { query, broker, dir, records, is_partitioned: bench.settings.is_partitioned })
     })
 }
 
@@ -106,7 +107,7 @@ impl Input<'_> {
         let mut server = SqlServer::start_with(self.broker, self.dir, id, tuning::TIDEMILL_SQL)?;
         server.execute(&nexmark::streams())?;
         let first = server.mark()?;
-        server.execute(&self.query.view())?;
+        server.execute(&self.query.view(self.is_partitioned))?;
         let last = server.wait_for_view()?;
         let ran = server.spent(self.records, first, last)?;
         let topic = server.topic("RESULT");
