@@ -30,6 +30,8 @@ pub(crate) enum SlotUsage {
 pub(crate) struct SlotGuard {
     looked: Duration,
     is_warned: bool,
+    /// Whether the last check found that the task's replication session had ended.
+    was_terminated: bool,
 }
 
 impl SlotGuard {
@@ -79,7 +81,10 @@ impl SlotGuard {
         if slot.is_lost && use_of_slot != SlotUsage::None {
             return Err(MissedChanges::Removed.into_error(options));
         }
-        if use_of_slot == SlotUsage::Reads && !slot.is_active {
+        // If the server ended the session with an error, the stream has that cause, which may be fatal. So only the second
+        // check in a row reports the end, after the task has read from the stream.
+        let is_terminated = use_of_slot == SlotUsage::Reads && !slot.is_active;
+        if std::mem::replace(&mut self.was_terminated, is_terminated) && is_terminated {
             let reason = "the server terminated the replication session";
             return Err(ConnectorError::retriable(format!("read from the replication slot {name}"), reason));
         }
