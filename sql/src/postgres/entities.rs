@@ -7,7 +7,10 @@ use tidemill_sql_ksql::catalog::Catalog;
 
 use super::catalog::Relation;
 use super::portal::Portal;
-use crate::responses::{Entity, SourceDescription, StatementResponse, to_json};
+use crate::responses::{
+    Entity, PersistentQueryDetails, QueryDescription, SourceDescription, StatementResponse, TopicInfo,
+    to_json,
+};
 
 pub(super) fn warnings(response: &StatementResponse) -> Vec<String> {
     let mut warnings = response.warnings.clone();
@@ -36,8 +39,16 @@ pub(super) fn listing(response: Option<&StatementResponse>, catalog: &Catalog, d
         Entity::MaterializedViews { views } => row_per_item(views),
         Entity::SourceDescriptions { source_descriptions } => row_per_item(source_descriptions),
         Entity::Queries { queries } => row_per_item(queries),
-        Entity::QueryDescriptions { query_descriptions } => row_per_item(query_descriptions),
-        Entity::KafkaTopics { topics } | Entity::KafkaTopicsExtended { topics } => row_per_item(topics),
+        Entity::QueryDescriptions { query_descriptions } => {
+            let persistent = Some(PersistentQueryDetails::default());
+            rows_like(&QueryDescription { persistent, ..QueryDescription::default() }, query_descriptions)
+        }
+        Entity::KafkaTopics { topics } => row_per_item(topics),
+        Entity::KafkaTopicsExtended { topics } => {
+            let template =
+                TopicInfo { consumer_count: Some(0), consumer_group_count: Some(0), ..TopicInfo::default() };
+            rows_like(&template, topics)
+        }
         Entity::FunctionNames { functions } => row_per_item(functions),
         Entity::Properties(list) => row_per_item(&list.properties),
         Entity::Variables { variables } => row_per_item(variables),
@@ -69,11 +80,17 @@ fn source_listing(description: &SourceDescription, catalog: &Catalog, dialect: D
     }
 }
 
-/// Returns a table with a column for each member of the items. `id` and `name` come first.
-fn row_per_item(items: &[impl Serialize]) -> Portal {
+/// Returns a table with a column for each member of the items, none of which is optional.
+fn row_per_item<T: Serialize + Default>(items: &[T]) -> Portal {
+    rows_like(&T::default(), items)
+}
+
+/// Returns a table with a column for each member of a template. `id` and `name` come first. The columns must not depend on
+/// the items, because a prepared statement fixes them.
+fn rows_like<T: Serialize>(template: &T, items: &[T]) -> Portal {
     let items: Vec<Map<String, Json>> = items.iter().map(members).collect();
-    let Some(first) = items.first() else { return empty_listing() };
-    let mut fields: Vec<&String> = first.keys().collect();
+    let template = members(template);
+    let mut fields: Vec<&String> = template.keys().collect();
     fields.sort_by_key(|field| !["id", "name"].contains(&field.as_str()));
     let rows = items.iter().map(|item| fields.iter().map(|field| item.get(*field).and_then(cell)).collect());
     Portal::listing(&fields.iter().map(|field| column_name(field)).collect::<Vec<_>>(), rows)
