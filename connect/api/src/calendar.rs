@@ -3,6 +3,8 @@
 //! `jiff` supports years up to 9999. The Gregorian calendar repeats every 400 years, so other years are
 //! shifted into its range.
 
+use std::fmt::{self, Write};
+
 use jiff::SignedDuration;
 use jiff::civil::Date;
 use jiff::fmt::temporal::Pieces;
@@ -135,9 +137,18 @@ impl Moment {
             Err(infinity) => return infinity.to_owned(),
         };
         let CalendarTime { year, month, day, .. } = time;
-        let year = if (0..=9999).contains(&year) { format!("{year:04}") } else { format!("{year:+05}") };
-        let date = format!("{year}-{month:02}-{day:02}");
-        if has_time { format!("{date}T{}Z", time.time_text()) } else { date }
+        let mut text = String::with_capacity("2000-01-01T00:00:00.000000000Z".len());
+        if (0..=9999).contains(&year) {
+            append(&mut text, format_args!("{year:04}-{month:02}-{day:02}"));
+        } else {
+            append(&mut text, format_args!("{year:+05}-{month:02}-{day:02}"));
+        }
+        if has_time {
+            text.push('T');
+            append_time(&mut text, time.nanos_of_day);
+            text.push('Z');
+        }
+        text
     }
 }
 
@@ -166,11 +177,25 @@ pub fn date_of_days(days: i64) -> (i64, i8, i8) {
 }
 
 pub(crate) fn time_text(nanos: i128) -> String {
-    let seconds = nanos / SECOND;
-    let text =
-        format!("{:02}:{:02}:{:02}.{:09}", seconds / 3600, seconds / 60 % 60, seconds % 60, nanos % SECOND);
-    let groups = (0..3).take_while(|group| nanos % 1000_i128.pow(group + 1) == 0).count();
-    text[..text.len() - 3 * groups].trim_end_matches('.').to_owned()
+    let mut text = String::new();
+    append_time(&mut text, nanos);
+    text
+}
+
+/// The fraction has the fewest groups of three digits that hold it.
+fn append_time(text: &mut String, nanos: i128) {
+    let seconds = (nanos / SECOND) as i64;
+    append(text, format_args!("{:02}:{:02}:{:02}", seconds / 3600, seconds / 60 % 60, seconds % 60));
+    match (nanos % SECOND) as i32 {
+        0 => {}
+        fraction if fraction % 1_000_000 == 0 => append(text, format_args!(".{:03}", fraction / 1_000_000)),
+        fraction if fraction % 1_000 == 0 => append(text, format_args!(".{:06}", fraction / 1_000)),
+        fraction => append(text, format_args!(".{fraction:09}")),
+    }
+}
+
+fn append(text: &mut String, formatted: fmt::Arguments<'_>) {
+    text.write_fmt(formatted).expect("writing to a String cannot fail");
 }
 
 #[cfg(test)]
@@ -181,6 +206,8 @@ mod tests {
     fn timestamps_of_any_year_round_trip() {
         for (text, expected) in [
             ("2024-05-06 07:08:09.000123+02", "2024-05-06T05:08:09.000123Z"),
+            ("2024-05-06T07:08:09.12Z", "2024-05-06T07:08:09.120Z"),
+            ("1969-12-31T23:59:59.00000001Z", "1969-12-31T23:59:59.000000010Z"),
             ("2024-02-29Z", "2024-02-29T00:00:00Z"),
             ("9999-12-31T23:59:59.999999Z", "9999-12-31T23:59:59.999999Z"),
             ("+20245-01-01T00:00:00Z", "+20245-01-01T00:00:00Z"),

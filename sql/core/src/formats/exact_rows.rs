@@ -40,6 +40,8 @@ impl Notation {
 
 struct ExactRows {
     columns: Vec<Column>,
+    /// The positions of the columns whose type is or contains an exact type.
+    exact_positions: Vec<usize>,
     notation: Notation,
     reader: Box<dyn RowFormat>,
     writer: Box<dyn RowFormat>,
@@ -131,6 +133,9 @@ impl ExactRows {
         let described = FormatOptions { exact_columns: Some(columns.to_vec()), ..options.clone() };
         Ok(Self {
             columns: columns.to_vec(),
+            exact_positions: (0..columns.len())
+                .filter(|position| columns[*position].kind.has_exact_type())
+                .collect(),
             notation,
             reader: (format.make)(&as_text(columns), options)?,
             writer: (format.make)(&written, &described)?,
@@ -195,26 +200,29 @@ impl ExactRows {
         ])
     }
 
+    /// Converts the columns that have exact types.
     fn converted(
         &self,
-        values: &[Value],
+        mut values: Vec<Value>,
         convert: fn(&Self, &Value, &ExactType) -> Result<Value, ValueError>,
     ) -> Result<Vec<Value>, FormatError> {
-        let column = |(value, column): (&Value, &Column)| {
-            map_exact(value, &column.kind, &|value, exact| convert(self, value, exact)).map_err(|error| {
-                FormatError::Column {
-                    name: column.name.to_string(),
-                    reason: Box::new(FormatError::Data(error.to_string())),
-                }
-            })
-        };
-        values.iter().zip(&self.columns).map(column).collect()
+        for &position in &self.exact_positions {
+            let column = &self.columns[position];
+            let Some(value) = values.get_mut(position) else { break };
+            let converted = map_exact(value, &column.kind, &|value, exact| convert(self, value, exact));
+            *value = converted.map_err(|error| FormatError::Column {
+                name: column.name.to_string(),
+                reason: Box::new(FormatError::Data(error.to_string())),
+            })?;
+        }
+        values.truncate(self.columns.len());
+        Ok(values)
     }
 }
 
 impl RowFormat for ExactRows {
     fn read(&self, bytes: Option<&[u8]>) -> Result<Option<Vec<Value>>, FormatError> {
-        self.reader.read(bytes)?.map(|values| self.converted(&values, Self::read_value)).transpose()
+        self.reader.read(bytes)?.map(|values| self.converted(values, Self::read_value)).transpose()
     }
 
     fn need_only(&mut self, needed: &Needed) {
@@ -226,7 +234,7 @@ impl RowFormat for ExactRows {
     }
 
     fn write(&self, values: &[Value], output: &mut Vec<u8>) -> Result<bool, FormatError> {
-        self.writer.write(&self.converted(values, Self::written_value)?, output)
+        self.writer.write(&self.converted(values.to_vec(), Self::written_value)?, output)
     }
 
     fn for_each_warning(&self, visit: &mut dyn FnMut(&str)) {

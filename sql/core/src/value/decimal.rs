@@ -1,11 +1,14 @@
 //! Fixed-point decimals with a precision and scale of up to 38 digits.
 
+use core::fmt::NumBuffer;
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::str::FromStr;
 
 const MAX_SCALE: u32 = 38;
+/// Any number of this many digits fits in a `u64`.
+const U64_DIGITS: usize = 19;
 
 /// An integer divided by a power of ten. `1.0` and `1.00` are equal, but each prints with its own scale.
 ///
@@ -226,15 +229,20 @@ impl Hash for Decimal {
 /// Prints all digits, never an exponent.
 impl fmt::Display for Decimal {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let number = self.unsigned();
+        let mut buffer = NumBuffer::new();
+        let digits = self.unsigned().format_into(&mut buffer);
         let scale = self.scale as usize;
-        let sign = if self.is_negative { "-" } else { "" };
-        if scale == 0 {
-            return write!(formatter, "{sign}{number}");
+        let (whole, fraction) = digits.split_at(digits.len().saturating_sub(scale));
+        if self.is_negative {
+            formatter.write_str("-")?;
         }
-        let factor = 10_u128.checked_pow(self.scale);
-        let (whole, fraction) = factor.map_or((0, number), |factor| (number / factor, number % factor));
-        write!(formatter, "{sign}{whole}.{fraction:0>scale$}")
+        formatter.write_str(if whole.is_empty() { "0" } else { whole })?;
+        if scale == 0 {
+            return Ok(());
+        }
+        formatter.write_str(".")?;
+        (fraction.len()..scale).try_for_each(|_| formatter.write_str("0"))?;
+        formatter.write_str(fraction)
     }
 }
 
@@ -244,24 +252,45 @@ impl fmt::Debug for Decimal {
     }
 }
 
+/// Splits text after its leading digits.
+fn split_digits(text: &[u8]) -> (&[u8], &[u8]) {
+    text.split_at(text.iter().take_while(|byte| byte.is_ascii_digit()).count())
+}
+
+/// Returns the number that has the digits of `first` and then those of `second`, unless it overflows.
+fn value_of_digits(first: &[u8], second: &[u8]) -> Option<u128> {
+    let mut digits = first.iter().chain(second).map(|digit| digit - b'0');
+    if first.len() + second.len() <= U64_DIGITS {
+        return Some(digits.fold(0, |number: u64, digit| number * 10 + u64::from(digit)).into());
+    }
+    digits.try_fold(0, |number: u128, digit| number.checked_mul(10)?.checked_add(digit.into()))
+}
+
 /// Parses forms such as `-12.50` and `1.5E3`.
 impl FromStr for Decimal {
     type Err = DecimalError;
 
     fn from_str(text: &str) -> Result<Self, DecimalError> {
-        let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-        let exponent: i32 = exponent.parse().map_err(|_| DecimalError::Inexact)?;
-        let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-        let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        let unsigned = whole.strip_prefix(['-', '+']).unwrap_or(whole);
-        if !is_number(unsigned) || !is_number(fraction) || unsigned.len() + fraction.len() == 0 {
-            return Err(DecimalError::Inexact);
-        }
-        let sign = if whole.starts_with('-') { -1 } else { 1 };
-        let mut digits =
-            unsigned.bytes().chain(fraction.bytes()).map(|digit| sign * i128::from(digit - b'0'));
-        let unscaled = digits.try_fold(0_i128, |number, digit| number.checked_mul(10)?.checked_add(digit));
-        let unscaled = unscaled.ok_or(DecimalError::Overflow)?;
+        let (is_negative, unsigned) = match text.as_bytes() {
+            [b'-', unsigned @ ..] => (true, unsigned),
+            [b'+', unsigned @ ..] | unsigned => (false, unsigned),
+        };
+        let (whole, rest) = split_digits(unsigned);
+        let (fraction, rest) = rest.strip_prefix(b".").map_or((&[][..], rest), split_digits);
+        let exponent: i32 = match rest {
+            _ if whole.is_empty() && fraction.is_empty() => return Err(DecimalError::Inexact),
+            [] => 0,
+            [b'e' | b'E', exponent @ ..] => {
+                text[text.len() - exponent.len()..].parse().map_err(|_| DecimalError::Inexact)?
+            }
+            _ => return Err(DecimalError::Inexact),
+        };
+        let magnitude = value_of_digits(whole, fraction);
+        let signed = |magnitude| match is_negative {
+            true => 0_i128.checked_sub_unsigned(magnitude),
+            false => i128::try_from(magnitude).ok(),
+        };
+        let unscaled = magnitude.and_then(signed).ok_or(DecimalError::Overflow)?;
         let scale = i32::try_from(fraction.len()).unwrap_or(i32::MAX).saturating_sub(exponent);
         match u32::try_from(scale) {
             Ok(scale) if scale <= MAX_SCALE => Ok(Self::new(unscaled, scale)),
@@ -281,6 +310,22 @@ mod tests {
 
     fn decimal(text: &str) -> Decimal {
         text.parse().unwrap()
+    }
+
+    #[test]
+    fn parsing_checks_the_syntax_and_the_range() {
+        for (text, expected) in [("+.5", "0.5"), ("-5.", "-5"), ("-0.00", "0.00"), ("1.e+1", "10")] {
+            assert_eq!(decimal(text).to_string(), expected);
+        }
+        for text in ["9999999999999999999", "9999999999.9999999999", &i128::MAX.to_string()] {
+            assert_eq!(decimal(text).to_string(), text);
+        }
+        for text in ["", "-", ".", "+-1", "1.2.3", "1.-2", "e5", "1e", "1e1.0", "1eé", " 1", "NaN"] {
+            assert_eq!(text.parse::<Decimal>(), Err(DecimalError::Inexact), "{text}");
+        }
+        for text in [i128::MIN.unsigned_abs().to_string(), "9".repeat(40), "1e-39".to_owned()] {
+            assert_eq!(text.parse::<Decimal>(), Err(DecimalError::Overflow), "{text}");
+        }
     }
 
     #[test]

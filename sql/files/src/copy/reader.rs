@@ -134,8 +134,9 @@ impl<R: BufRead> RowReader<R> {
         let has_row = match self.options.format {
             _ if self.has_ended => false,
             CopyFormat::Binary => self.binary_row(fields)?,
-            CopyFormat::Text => self.next_data_line()? && self.text_row(fields).map(|()| true)?,
-            CopyFormat::Csv => self.next_data_line()? && self.csv_row(fields).map(|()| true)?,
+            CopyFormat::Text | CopyFormat::Csv => {
+                self.next_data_line()? && self.delimited_row(fields).map(|()| true)?
+            }
         };
         if !has_row {
             self.has_ended = true;
@@ -197,6 +198,35 @@ impl<R: BufRead> RowReader<R> {
         } else {
             Ok(())
         }
+    }
+
+    /// A line is plain if the delimiters are its only special characters.
+    fn delimited_row(&mut self, fields: &mut Fields) -> Result<(), CopyError> {
+        let is_csv = self.options.format == CopyFormat::Csv;
+        let special = if is_csv { self.options.quote } else { b'\\' };
+        if !self.options.skips_spaces && memchr::memchr(special, &self.text).is_none() {
+            self.plain_row(fields)
+        } else if is_csv {
+            self.csv_row(fields)
+        } else {
+            self.text_row(fields)
+        }
+    }
+
+    /// Copies a plain line whole, which is faster than copying each field.
+    fn plain_row(&self, fields: &mut Fields) -> Result<(), CopyError> {
+        let line = without_end(&self.text);
+        fields.bytes.extend_from_slice(line);
+        let mut start = 0;
+        for end in memchr::memchr_iter(self.options.delimiter, line).chain([line.len()]) {
+            if fields.len() == MAX_FIELDS {
+                return Err(CopyError::TooLarge);
+            }
+            let is_null = line[start..end] == *self.options.null.as_bytes();
+            fields.fields.push(Field { bytes: (!is_null).then_some(start..end), is_quoted: false });
+            start = end + 1;
+        }
+        Ok(())
     }
 
     /// A field is NULL if it has the marker before its escapes are replaced.
@@ -350,4 +380,36 @@ fn unescaped(rest: &mut &[u8]) -> Result<u8, CopyError> {
     };
     *rest = &rest[length..];
     Ok(byte)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    type Reader<'a> = RowReader<&'a [u8]>;
+
+    fn split<'a>(
+        line: &'a str,
+        format: CopyFormat,
+        read: fn(&mut Reader<'a>, &mut Fields) -> Result<(), CopyError>,
+    ) -> Option<Vec<Option<Vec<u8>>>> {
+        let options = CopyOptions { delimiter: b',', null: "NA".to_owned(), ..CopyOptions::of(format) };
+        let mut reader = RowReader::new(line.as_bytes(), options);
+        let mut fields = Fields::default();
+        assert!(reader.next_line().unwrap());
+        read(&mut reader, &mut fields).ok()?;
+        Some((0..fields.len()).map(|index| fields.get(index).map(<[u8]>::to_vec)).collect())
+    }
+
+    #[test]
+    fn a_plain_line_has_the_same_fields_in_each_parser() {
+        let widest = ",".repeat(MAX_FIELDS - 1);
+        let too_wide = ",".repeat(MAX_FIELDS);
+        for line in ["\n", "a", "NA\r", ",a b, NA,NA,\r\n", &widest, &too_wide] {
+            let plain = split(line, CopyFormat::Csv, |reader, fields| reader.plain_row(fields));
+            assert_eq!(plain.is_none(), line == too_wide);
+            assert_eq!(plain, split(line, CopyFormat::Csv, Reader::csv_row));
+            assert_eq!(plain, split(line, CopyFormat::Text, Reader::text_row));
+        }
+    }
 }

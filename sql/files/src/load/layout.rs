@@ -237,6 +237,7 @@ impl Sample {
 /// Reads the line `sep=;`, with which a file tells Excel its delimiter.
 fn declared_delimiter(text: &[u8]) -> Option<u8> {
     match text.strip_prefix(b"\"").unwrap_or(text).strip_prefix(b"sep=")? {
+        [b'\r' | b'\n' | b'"', ..] => None,
         [delimiter, b'\r' | b'\n' | b'"', ..] => Some(*delimiter),
         _ => None,
     }

@@ -54,6 +54,14 @@ fn the_ways_to_save_a_table_give_the_same_rows() {
 }
 
 #[test]
+fn a_line_end_is_no_declared_delimiter() {
+    for line_end in ["\r\n", "\n\n"] {
+        let rows = loaded(format!("sep={line_end}name,seats\nA,55\nB,2\nC,3\n"));
+        assert!(rows.starts_with("name TEXT, seats BIGINT\nA|55\n"), "{rows}");
+    }
+}
+
+#[test]
 fn a_type_is_inferred_only_if_it_loses_nothing() {
     for (values, expected) in [
         ("1\n-9223372036854775808", "BIGINT"),
