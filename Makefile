@@ -116,9 +116,10 @@ test: setup-build ## The Rust unit, integration and doc tests, with a real Postg
 	@scripts/test rust
 
 .PHONY: test-system
-test-system: $(if $(STAGES),setup-test,setup-system) ## Kill loops, other projects' clients and servers, the console and the deployment files (STAGES=regex, JOBS=)
+test-system: $(if $(STAGES),setup-test,setup-system) ## Kill loops, other projects' clients and servers, the console and the deployment files (STAGES=regex, JOBS=, SAMPLE=1)
 	@[ -d '$(CASES)' ] || echo "=== external cases: NOT RUN, because they are not in $(CASES) (set CASES to their directory)"
-	@scripts/test system $(if $(wildcard $(CASES)),--cases '$(CASES)') $(if $(STAGES),--only '$(STAGES)') $(if $(JOBS),--jobs $(JOBS))
+	@scripts/test system $(if $(wildcard $(CASES)),--cases '$(CASES)') $(if $(STAGES),--only '$(STAGES)') $(if $(JOBS),--jobs $(JOBS)) \
+	  $(if $(filter 1,$(SAMPLE)),--sample)
 
 .PHONY: test-slow
 test-slow: ## Long runs: SUITE= one or more of clients, cluster, conformance, debezium, faults, fuzz, kafka, libraries, registry, security, servers, simulate, views

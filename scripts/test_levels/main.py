@@ -12,6 +12,7 @@ from pathlib import Path
 from .external_cases import case_stages
 from .levels import rust_level, system_level
 from .rust_tests import SetupError, count
+from .sample import sampled
 from .scratch import ScratchDirectory
 from .stages import Stage, StagePool, StageResult
 
@@ -27,6 +28,7 @@ def main() -> int:
     parser.add_argument("level", choices=["rust", "system", "cases"])
     parser.add_argument("--cases", metavar="DIRECTORY", type=Path, help="also run the external cases in this directory")
     parser.add_argument("--only", metavar="REGEX", type=pattern, default="", help="run the stages whose names match")
+    parser.add_argument("--sample", action="store_true", help="reduce the long stages, as CI does")
     # Stages spend much of their time waiting.
     default_jobs = len(os.sched_getaffinity(0)) + 1
     parser.add_argument("--jobs", type=positive, default=default_jobs, help="the number of stages that run at a time")
@@ -40,6 +42,8 @@ def main() -> int:
     pool = StagePool(arguments.jobs)
     try:
         stages = level_stages(arguments.level, arguments.cases)
+        if arguments.sample:
+            stages = map(sampled, stages)
         results = pool.run(matching(stages, arguments.only))
     except SetupError as error:
         print(f"test: {error}", file=sys.stderr)

@@ -1,5 +1,7 @@
 """The pytest options and hooks of all suites."""
 
+import itertools
+
 import pytest
 
 from system.support import servers
@@ -7,6 +9,7 @@ from system.support import servers
 
 def pytest_addoption(parser):
     parser.addoption("--short", action="store_true", help="run only the tests marked `short` in modules that have any")
+    parser.addoption("--every", type=int, default=1, metavar="K", help="run every Kth test of a module, from its first")
     cdc = parser.getgroup("cdc")
     cdc.addoption("--batch-size", type=int, default=10, help="seeds that run concurrently (default: 10)")
     cdc.addoption("--types", default="", metavar="REGEX", help="generate only the column types whose names match")
@@ -17,13 +20,19 @@ def pytest_addoption(parser):
     kafka.addoption("--workloads", default="sql,connect,streams", metavar="LIST", help="comma-separated workloads")
 
 
+def short_tests(module_items):
+    return [item for item in module_items if item.get_closest_marker("short")] or module_items
+
+
 def pytest_collection_modifyitems(config, items):
-    if not config.getoption("short"):
-        return
-    sampled_modules = {item.path for item in items if item.get_closest_marker("short")}
-    deselected = [item for item in items if item.path in sampled_modules and not item.get_closest_marker("short")]
-    config.hook.pytest_deselected(items=deselected)
-    items[:] = [item for item in items if item not in deselected]
+    selected = []
+    for _, group in itertools.groupby(items, key=lambda item: item.path):
+        module_items = list(group)
+        if config.getoption("short"):
+            module_items = short_tests(module_items)
+        selected += module_items[:: config.getoption("every")]
+    config.hook.pytest_deselected(items=[item for item in items if item not in selected])
+    items[:] = selected
 
 
 def fail_if_skipped(report):

@@ -2,13 +2,13 @@
 //!
 //! ```text
 //! ksql_cases FILE [--suite qtt|rqtt] [--filter REGEX] [--json OUT] [--queued SEED] [--jobs N] [--at-least N]
-//!                 [--on engine|server] [--expected FILE]
+//!                 [--on engine|server] [--expected FILE] [--every K]
 //! ```
 //!
 //! Each line of the file is a case. With `--queued`, the inputs are queued, and batches of random size must
 //! give the same output as single records. With `--on server`, the engine cases run on a real server with
 //! default settings. The run fails if the failures differ from those that `--expected` lists, or if fewer
-//! than N cases pass.
+//! than N cases pass. `--every K` runs only every Kth selected case.
 //!
 //! `case` models a line, `json` and `bytes` convert records, `run` executes a case on the engine, and `check`
 //! compares the output. `rest` executes a case over the REST API, `answers` compares the responses, and
@@ -32,6 +32,7 @@ mod schemas;
 mod setup;
 
 use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -42,7 +43,7 @@ use regex::Regex;
 
 use crate::case::Case;
 
-const USAGE: &str = "usage: ksql_cases FILE [--suite qtt|rqtt] [--filter REGEX] [--json OUT] [--queued SEED] [--jobs N] [--at-least N] [--on engine|server] [--expected FILE]";
+const USAGE: &str = "usage: ksql_cases FILE [--suite qtt|rqtt] [--filter REGEX] [--json OUT] [--queued SEED] [--jobs N] [--at-least N] [--on engine|server] [--expected FILE] [--every K]";
 
 struct Arguments {
     file: String,
@@ -56,6 +57,7 @@ struct Arguments {
     expected: Option<String>,
     /// How many cases run at the same time.
     jobs: usize,
+    every: NonZeroUsize,
 }
 
 fn arguments() -> Result<Arguments, String> {
@@ -68,6 +70,7 @@ fn arguments() -> Result<Arguments, String> {
         json: None,
         queued: None,
         jobs: 1,
+        every: NonZeroUsize::MIN,
         at_least: 0,
         is_on_server: false,
         expected: None,
@@ -85,6 +88,9 @@ fn arguments() -> Result<Arguments, String> {
                 arguments.at_least = value.parse().map_err(|_| "--at-least requires an integer")?
             }
             "--jobs" => arguments.jobs = value.parse().map_err(|_| "--jobs requires an integer")?,
+            "--every" => {
+                arguments.every = value.parse().map_err(|_| "--every requires a positive integer")?
+            }
             _ => return Err(USAGE.to_owned()),
         }
     }
@@ -137,6 +143,7 @@ fn all(arguments: &Arguments) -> Result<bool, String> {
         std::fs::read_to_string(&arguments.file).map_err(|error| format!("{}: {error}", arguments.file))?;
     let mut passed = 0;
     let mut total = 0;
+    let mut selected: usize = 0;
     let mut reasons: BTreeMap<&str, usize> = BTreeMap::new();
     let mut cases = Vec::new();
     for (line, text) in (1..).zip(text.lines()) {
@@ -145,6 +152,10 @@ fn all(arguments: &Arguments) -> Result<bool, String> {
         let is_other = arguments.suite.as_ref().is_some_and(|suite| *suite != case.suite);
         let is_other = is_other || (arguments.is_on_server && !on_server::applies(&case));
         if is_other || arguments.filter.as_ref().is_some_and(|filter| !filter.is_match(&case.id)) {
+            continue;
+        }
+        selected += 1;
+        if (selected - 1) % arguments.every != 0 {
             continue;
         }
         total += 1;

@@ -1,7 +1,7 @@
 """Compares every signature of the function reference, and every cast and comparison, with Postgres.
 
 An expression must have Postgres's type and text, or fail where Postgres fails, or be rejected as unsupported.
-SEED (0) chooses the combinations of values, and ROUNDS (12) is their number for each signature.
+SEED (0) chooses the combinations of values, and ROUNDS (12, at least 4) is their number for each signature.
 """
 
 import itertools
@@ -18,7 +18,8 @@ from system.views.deployment import Deployment, postgres
 from system.views.dialect.comparison import Result, require_same, result_of
 from system.views.dialect.values import VALUES, text_values
 
-ROUNDS = int(os.environ.get("ROUNDS", "12"))
+# With fewer rounds, some signatures would be called only with NULL.
+ROUNDS = max(int(os.environ.get("ROUNDS", "12")), 4)
 SIGNATURE = re.compile(r"^(\S+?)\(([^()]*)\) (setof )?.+$", re.MULTILINE)
 COLUMNS_PER_QUERY = 40
 # An integer of these functions is the size of the result.
