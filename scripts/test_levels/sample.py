@@ -1,7 +1,7 @@
 """Reduces `make test-system` to the sample that CI runs within its time budget.
 
-The sample has every stage, and is the same in every run. A long stage runs every Kth test, or fewer rounds of its
-generated tests. A stage without an entry runs whole.
+The sample has every stage, and is the same in every run. A long stage runs every Kth test or fewer rounds of its
+generated tests, or omits its longest test. A stage without an entry runs whole.
 """
 
 import subprocess
@@ -35,6 +35,7 @@ REDUCTIONS: dict[str, list[Reduction]] = {
     "ksql cases on a server": [arguments("--every", "10")],
     "ksql cases over rest": [arguments("--every", "4")],
     "ksql cases with queued inputs": [arguments("--every", "5")],
+    "console": [arguments("--grep-invert=5,000 topics")],
     # Seed 7 has four partitions, two servers, a kill and a time zone other than UTC.
     "views": [arguments("--", "--every=2"), variables(SEED="7", ROUNDS="1", PATTERNS="50")],
     "cluster": [arguments("--", "--every=3")],
@@ -44,7 +45,7 @@ REDUCTIONS: dict[str, list[Reduction]] = {
     "streams": [variables(ROUNDS="1")],
     "registry": [arguments("--", "--every=3"), variables(ROUNDS="2")],
     "security/broker": [arguments("--", "--every=3")],
-    "clients": [arguments("--", "--every=2")],
+    "clients": [arguments("--", "--every=2", "-k", "not cannot_expand_without_a_limit")],
     "connector repairs": [every_rust_test(4)],
     "elasticsearch": [every_rust_test(3)],
     "opensearch": [every_rust_test(5)],

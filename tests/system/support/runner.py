@@ -84,7 +84,7 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
         description="Runs system tests against the binary $TIDEMILL. See tests/system/README.md.",
     )
     form = parser.add_mutually_exclusive_group()
-    form.add_argument("--short", action="store_true", help="run the subset for CI")
+    form.add_argument("--short", action="store_true", help="run the subset of `make test-system`")
     form.add_argument("--slow", action="store_true", help="run the modules slow_*.py instead of test_*.py")
     parser.add_argument("--install", action="store_true", help="only install the environment and the tools")
     parser.add_argument(
