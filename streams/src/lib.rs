@@ -83,7 +83,7 @@ pub use runtime::{
     offset_backup_topic, topology_topic,
 };
 pub use state::{
-    CustomChange, CustomStore, Emission, EpochStatus, KeyValueStore, ReadOnlyKeyValueStore,
+    CustomChange, CustomStore, Emission, EpochStatus, KeyValueScanner, KeyValueStore, ReadOnlyKeyValueStore,
     ReadOnlySessionStore, ReadOnlyVersionedStore, ReadOnlyWindowStore, SessionStore, StateError, StateMemory,
     StoreEntry, StoreScan, StoreSnapshot, VersionedKeyValueStore, WindowStore,
 };

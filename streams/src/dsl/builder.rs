@@ -307,6 +307,18 @@ impl StreamsBuilder {
         self.graph.borrow_mut().add_store(store.build());
     }
 
+    /// Keeps the entries of all stores that were added so far in the store `host`, so that they share its changelog. Each key
+    /// follows the `key_prefix` of its store's name. No other key may start with that prefix.
+    ///
+    /// # Panics
+    /// If there is no such store, or any store is not a key-value store.
+    #[doc(hidden)]
+    pub fn embed_stores(&self, host: &str, key_prefix: impl Fn(&str) -> Vec<u8>) {
+        let mut graph = self.graph.borrow_mut();
+        let host = graph.find_store(host).expect("the caller has added the store");
+        graph.embed_stores(host, key_prefix);
+    }
+
     /// Builds the topology.
     ///
     /// # Errors

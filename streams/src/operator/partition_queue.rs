@@ -92,13 +92,20 @@ pub(crate) struct TakenRun {
     pub(crate) end_offset: i64,
 }
 
+/// Deserializes records on any thread, up to the first one that is dropped or cannot be read.
+pub(crate) type RecordDecoder = Arc<dyn Fn(&[SourceRecord<'_>]) -> ErasedRun + Send + Sync>;
+
 /// The type-erased interface of a queue.
 pub(crate) trait PartitionQueue: Send {
-    /// Deserializes and appends records; `end_offset` is the offset after the last fetched one. `dropped` is
-    /// called with the reason and offset of each dropped record.
+    /// Returns the decoder whose results [`push`](Self::push) takes.
+    fn decoder(&self) -> RecordDecoder;
+
+    /// Appends records; `end_offset` is the offset after the last fetched one. Those after the `decoded` ones are
+    /// deserialized first. `dropped` is called with the reason and offset of each dropped record.
     fn push(
         &mut self,
         records: &[SourceRecord<'_>],
+        decoded: Option<ErasedRun>,
         end_offset: i64,
         dropped: &mut dyn FnMut(DropReason, i64),
     ) -> Result<(), QueueError>;
@@ -178,6 +185,15 @@ impl<K: Data, V: Data> SourceSerdes<K, V> {
         record: &SourceRecord<'_>,
         partition_time: i64,
     ) -> Result<Result<Record<K, V>, DropReason>, QueueError> {
+        match self.deserialize(record)? {
+            Ok(decoded) => self.with_event_time(decoded, partition_time),
+            dropped => Ok(dropped),
+        }
+    }
+
+    /// Returns the record with its Kafka timestamp, or why it is dropped.
+    #[inline]
+    fn deserialize(&self, record: &SourceRecord<'_>) -> Result<Result<Record<K, V>, DropReason>, QueueError> {
         let offset = record.offset;
         let parts = record.read_key(&*self.key).and_then(|key| Ok((key, record.read_value(&*self.value)?)));
         let (key, value) = match parts {
@@ -194,7 +210,16 @@ impl<K: Data, V: Data> SourceSerdes<K, V> {
         };
         let headers = without_schema_headers(record.headers.clone(), &*self.key, &*self.value);
         let origin = Origin { headers, offset, timestamp: record.timestamp };
-        let mut decoded = Record::caused_by(origin, key, value, record.timestamp);
+        Ok(Ok(Record::caused_by(origin, key, value, record.timestamp)))
+    }
+
+    #[inline]
+    fn with_event_time(
+        &self,
+        mut decoded: Record<K, V>,
+        partition_time: i64,
+    ) -> Result<Result<Record<K, V>, DropReason>, QueueError> {
+        let offset = decoded.offset();
         match &self.extractor {
             Some(extractor) => decoded.timestamp = extractor(&decoded, partition_time),
             None if decoded.timestamp < 0 => {
@@ -207,9 +232,19 @@ impl<K: Data, V: Data> SourceSerdes<K, V> {
 }
 
 impl<K: Data, V: Data> PartitionQueue for TypedQueue<K, V> {
+    fn decoder(&self) -> RecordDecoder {
+        let serdes = self.serdes.clone();
+        Arc::new(move |records| {
+            let mut decoded = Vec::with_capacity(records.len());
+            decoded.extend(records.iter().map_while(|record| serdes.deserialize(record).ok()?.ok()));
+            ErasedRun::new(decoded)
+        })
+    }
+
     fn push(
         &mut self,
         records: &[SourceRecord<'_>],
+        decoded: Option<ErasedRun>,
         end_offset: i64,
         dropped: &mut dyn FnMut(DropReason, i64),
     ) -> Result<(), QueueError> {
@@ -217,8 +252,13 @@ impl<K: Data, V: Data> PartitionQueue for TypedQueue<K, V> {
         let expected = if self.records.is_empty() { std::mem::take(&mut self.peak_length) } else { 0 };
         self.records.reserve(records.len().max(expected));
         self.peak_length = self.peak_length.max(self.records.len() + records.len());
+        let mut decoded = decoded.map(ErasedRun::downcast::<K, V>).unwrap_or_default().into_iter();
         for record in records {
-            match self.serdes.decode(record, self.partition_time)? {
+            let next = match decoded.next() {
+                Some(decoded) => self.serdes.with_event_time(decoded, self.partition_time)?,
+                None => self.serdes.decode(record, self.partition_time)?,
+            };
+            match next {
                 Ok(decoded) => {
                     self.partition_time = self.partition_time.max(decoded.timestamp);
                     self.records.push_back(decoded);
@@ -315,7 +355,7 @@ mod tests {
     fn run_ends_before_a_record_past_the_timestamp_limit() {
         let mut queue = queue();
         let records = [record(0, 5, ONE), record(1, 9, ONE), record(2, 7, ONE)];
-        queue.push(&records, 3, &mut |_, _| ()).unwrap();
+        queue.push(&records, None, 3, &mut |_, _| ()).unwrap();
         assert_eq!(queue.take_run(at_most(8, None)).run.len(), 1);
         assert_eq!((queue.head_timestamp(), queue.next_offset()), (Some(9), Some(1)));
         assert_eq!(queue.take_run(at_most(9, None)).run.len(), 2);
@@ -323,10 +363,23 @@ mod tests {
     }
 
     #[test]
+    fn decoding_ahead_stops_at_a_record_that_the_queue_must_report() {
+        let mut queue = queue();
+        let records = [record(0, 5, ONE), record(1, 6, None), record(2, 7, ONE)];
+        let decoded = queue.decoder()(&records);
+        assert_eq!(decoded.len(), 1);
+        let mut dropped = Vec::new();
+        queue.push(&records, Some(decoded), 3, &mut |_, offset| dropped.push(offset)).unwrap();
+        assert_eq!(dropped, [1]);
+        let run = queue.take_run(at_most(9, None)).run.downcast::<Option<String>, i64>();
+        assert_eq!(Vec::from_iter(run.iter().map(Record::offset)), [0, 2]);
+    }
+
+    #[test]
     fn a_run_ends_with_the_record_that_triggers_a_punctuation() {
         let mut queue = queue();
         let records = [record(0, 5, ONE), record(1, 9, ONE), record(2, 3, ONE)];
-        queue.push(&records, 3, &mut |_, _| ()).unwrap();
+        queue.push(&records, None, 3, &mut |_, _| ()).unwrap();
         let taken = queue.take_run(at_most(i64::MAX, Some(8)));
         assert_eq!((taken.run.len(), taken.progress.last_ms()), (2, 9));
     }
@@ -336,7 +389,12 @@ mod tests {
         let mut queue = queue();
         let mut fill = |count: i64| {
             queue
-                .push(&Vec::from_iter((0..count).map(|offset| record(offset, 5, ONE))), count, &mut |_, _| ())
+                .push(
+                    &Vec::from_iter((0..count).map(|offset| record(offset, 5, ONE))),
+                    None,
+                    count,
+                    &mut |_, _| (),
+                )
                 .unwrap();
             let capacity = queue.records.capacity();
             queue.take_run(RunLimit { max_records: usize::MAX, ..at_most(i64::MAX, None) });
@@ -352,17 +410,17 @@ mod tests {
     fn dropped_records_are_counted_and_advance_the_offset() {
         let mut queue = queue();
         let mut dropped = Vec::new();
-        queue.push(&[record(4, 5, None)], 9, &mut |_, offset| dropped.push(offset)).unwrap();
+        queue.push(&[record(4, 5, None)], None, 9, &mut |_, offset| dropped.push(offset)).unwrap();
         assert_eq!((queue.records.len(), queue.next_offset(), dropped), (0, Some(9), vec![4]));
     }
 
     #[test]
     fn negative_timestamp_is_rejected_unless_an_extractor_replaces_it() {
-        let refused = queue().push(&[record(4, -1, ONE)], 5, &mut |_, _| ());
+        let refused = queue().push(&[record(4, -1, ONE)], None, 5, &mut |_, _| ());
         assert!(matches!(refused, Err(QueueError::InvalidTimestamp { offset: 4, timestamp: -1 })));
         let mut queue = queue();
         queue.serdes.extractor = Some(Arc::new(|_, partition_time| partition_time + 10));
-        queue.push(&[record(4, -1, ONE), record(5, -1, ONE)], 6, &mut |_, _| ()).unwrap();
+        queue.push(&[record(4, -1, ONE), record(5, -1, ONE)], None, 6, &mut |_, _| ()).unwrap();
         assert_eq!(queue.head_timestamp(), Some(9));
         assert_eq!(
             queue.take_run(at_most(i64::MAX, None)).run.downcast::<Option<String>, i64>()[1].timestamp,
@@ -372,7 +430,7 @@ mod tests {
 
     #[test]
     fn deserialization_error_reports_the_offset() {
-        let refused = queue().push(&[record(4, 0, Some(b"x"))], 5, &mut |_, _| ());
+        let refused = queue().push(&[record(4, 0, Some(b"x"))], None, 5, &mut |_, _| ());
         assert!(matches!(refused, Err(QueueError::Deserialize { offset: 4, .. })));
     }
 }

@@ -39,6 +39,8 @@ pub(crate) struct StoreLayout {
     pub(crate) name: Arc<str>,
     /// For stores whose rows expire, the expiry that compaction applies.
     pub(crate) expiry: Option<Arc<Expiry>>,
+    /// The number of other stores whose entries this one holds.
+    pub(crate) embedded_stores: usize,
 }
 
 /// The expiry boundary of a store's rows. Commits advance it and compactions read it.
@@ -166,6 +168,24 @@ impl StateView for Arc<dyn StateView> {
     }
 }
 
+/// Reads disjoint ranges of a store in ascending order. The store must not be written meanwhile.
+pub(crate) trait RangeScanner {
+    /// Visits the entries with `min <= key < end`.
+    fn scan(&mut self, min: &[u8], end: &[u8], visit: Visit<'_>) -> Result<(), StateError>;
+}
+
+/// Reads each range with [`StateBackend::scan`].
+pub(super) struct SeparateScans<'a, B: ?Sized> {
+    pub(super) backend: &'a B,
+    pub(super) store: usize,
+}
+
+impl<B: StateBackend + ?Sized> RangeScanner for SeparateScans<'_, B> {
+    fn scan(&mut self, min: &[u8], end: &[u8], visit: Visit<'_>) -> Result<(), StateError> {
+        self.backend.scan(self.store, min, Some(end), visit)
+    }
+}
+
 /// Committed state of one task. Readable from every thread, written by the task's owner alone.
 pub(crate) trait StateBackend: Send + Sync {
     /// Returns the stored value of `key`.
@@ -183,6 +203,11 @@ pub(crate) trait StateBackend: Send + Sync {
 
     /// Visits the entries with `min <= key < end` (no `end`: to the last) of one consistent view.
     fn scan(&self, store: usize, min: &[u8], end: Option<&[u8]>, visit: Visit<'_>) -> Result<(), StateError>;
+
+    /// Returns a reader of ranges that are all before `end`.
+    fn scanner(&self, store: usize, _end: &[u8]) -> Box<dyn RangeScanner + '_> {
+        Box::new(SeparateScans { backend: self, store })
+    }
 
     /// Returns a snapshot of a range, bounded as for [`scan`](Self::scan). A snapshot keeps its database
     /// open.

@@ -126,6 +126,7 @@ mod tests {
         let backend = Arc::new(MemoryBackend::new(Vec::new()));
         let open = || {
             let setup = StoreSetup {
+                key_prefix: Vec::new(),
                 name: "names".into(),
                 index: 3,
                 kind: StoreKind::KeyValue,

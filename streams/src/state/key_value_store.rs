@@ -3,9 +3,14 @@
 //! ```text
 //! key: the serialized key            value: i64 big-endian timestamp | serialized value
 //! ```
+//!
+//! The keys of an embedded store follow its prefix. `serialized_keys` has the access for materialized views.
+
+mod serialized_keys;
 
 use std::sync::Arc;
 
+pub use self::serialized_keys::KeyValueScanner;
 use super::StateError;
 use super::changes::Changes;
 use super::entries::ChangeRule;
@@ -24,6 +29,8 @@ pub struct KeyValueStore<K, V> {
     key_format: Option<StoredFormat>,
     overlay: Overlay<V>,
     rule: ChangeRule,
+    key_prefix: Vec<u8>,
+    /// The last stored key, with the prefix.
     key_bytes: Vec<u8>,
     is_shared: bool,
 }
@@ -41,6 +48,7 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
             is_shared: setup.is_shared,
             overlay: Overlay::new(Arc::clone(&setup.name), setup.index, setup.backend, serdes.value),
             name: setup.name,
+            key_prefix: setup.key_prefix,
             key_bytes: Vec::new(),
         }
     }
@@ -61,10 +69,15 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         let mut batch = KeyBatch { bytes: std::mem::take(&mut self.key_bytes), ends: Vec::new() };
         batch.bytes.clear();
         for key in keys {
+            let start = batch.bytes.len();
+            batch.bytes.extend_from_slice(&self.key_prefix);
             let presence = self
                 .keys
                 .serialize(key, &mut batch.bytes)
                 .map_err(|source| StateError::Serde { store: self.name.to_string(), source })?;
+            if presence != Presence::Present {
+                batch.bytes.truncate(start);
+            }
             batch.ends.push((presence == Presence::Present).then_some(batch.bytes.len()));
         }
         let places = self.overlay.locate_all(&batch);
@@ -99,10 +112,11 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
     pub(crate) fn take_held_back(&mut self) -> Result<Vec<Record<K, Change<V>>>, StateError> {
         let keys = &self.keys;
         let name = &self.name;
+        let prefix_bytes = self.key_prefix.len();
         let mut records = Vec::with_capacity(self.overlay.held_back_count());
         self.overlay.take_held_back(|update| {
             let key = keys
-                .deserialize(Some(update.key))
+                .deserialize(Some(&update.key[prefix_bytes..]))
                 .map_err(|source| StateError::Serde { store: name.to_string(), source })?;
             let change = Change { new: update.new, old: update.old, is_latest: true };
             records.push(Record::caused_by(update.origin, key, change, update.timestamp));
@@ -113,7 +127,7 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
 
     /// Writes the key into the buffer; returns false if it is null.
     fn serialize(&mut self, key: &K) -> Result<bool, StateError> {
-        self.key_bytes.clear();
+        self.key_bytes.clone_from(&self.key_prefix);
         let presence = self
             .keys
             .serialize(key, &mut self.key_bytes)
@@ -140,10 +154,25 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
 
     /// Returns the cache position of a key that is about to be written.
     fn changeable(&mut self, key: &K) -> Result<Place, StateError> {
+        self.check_writable()?;
+        self.place(key)?.ok_or_else(|| self.null_key())
+    }
+
+    fn check_writable(&self) -> Result<(), StateError> {
         if self.is_shared {
             return Err(StateError::ReadOnly { store: self.name.to_string() });
         }
-        self.place(key)?.ok_or_else(|| self.null_key())
+        Ok(())
+    }
+
+    /// Sets the value at a cache position without forwarding the update, and returns the previous value.
+    fn replace_at(&mut self, place: Place, value: Option<V>, timestamp: i64) -> Option<V> {
+        let mut previous = None;
+        self.overlay.change(place, ChangeRule::SILENT, &Origin::default(), |old, _| {
+            previous = old;
+            (value, timestamp)
+        });
+        previous
     }
 
     fn null_key(&self) -> StateError {
@@ -172,7 +201,7 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
     /// As [`get`](Self::get), and [`StateError::ReadOnly`] if the store is global.
     pub fn put(&mut self, key: &K, value: V, timestamp: i64) -> Result<(), StateError> {
         let place = self.changeable(key)?;
-        self.overlay.change(place, ChangeRule::SILENT, &Origin::default(), |_, _| (Some(value), timestamp));
+        self.replace_at(place, Some(value), timestamp);
         Ok(())
     }
 
@@ -182,17 +211,12 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
     /// As [`put`](Self::put).
     pub fn delete(&mut self, key: &K, timestamp: i64) -> Result<Option<V>, StateError> {
         let place = self.changeable(key)?;
-        let mut removed = None;
-        self.overlay.change(place, ChangeRule::SILENT, &Origin::default(), |old, _| {
-            removed = old;
-            (None, timestamp)
-        });
-        Ok(removed)
+        Ok(self.replace_at(place, None, timestamp))
     }
 
     /// Iterates over all entries in the order of their serialized keys.
     pub fn all(&mut self) -> impl Iterator<Item = Result<StoreEntry<K, V>, StateError>> {
-        self.between(&[], None)
+        self.prefix_scan(&[])
     }
 
     /// Iterates over the entries with `min <= key <= last` in the order of their serialized keys.
@@ -221,8 +245,9 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         &mut self,
         prefix: &[u8],
     ) -> impl Iterator<Item = Result<StoreEntry<K, V>, StateError>> {
-        let end = end_of_prefix(prefix);
-        self.between(prefix, end.as_deref())
+        let min = [&self.key_prefix, prefix].concat();
+        let end = end_of_prefix(&min);
+        self.between(&min, end.as_deref())
     }
 
     fn between(
@@ -232,10 +257,11 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
     ) -> impl Iterator<Item = Result<StoreEntry<K, V>, StateError>> + use<'_, K, V> {
         let keys = &self.keys;
         let name = &self.name;
+        let prefix_bytes = self.key_prefix.len();
         self.overlay.range(min, end).map(move |entry| {
             let (key, value, timestamp) = entry?;
             let key = keys
-                .deserialize(Some(&key))
+                .deserialize(Some(&key[prefix_bytes..]))
                 .map_err(|source| StateError::Serde { store: name.to_string(), source })?;
             Ok(StoreEntry { key, value, timestamp })
         })
@@ -276,6 +302,7 @@ mod tests {
         let setup = StoreSetup {
             name: "counts".into(),
             index: 0,
+            key_prefix: Vec::new(),
             kind: StoreKind::KeyValue,
             backend: Arc::new(MemoryBackend::new(Vec::new())),
             emission: Emission::EveryUpdate,

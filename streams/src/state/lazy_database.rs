@@ -5,7 +5,10 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use super::backend::{Found, Properties, StateBackend, StateView, StoreCheckpoint, StoreLayout, Visit};
+use super::backend::{
+    Found, Properties, RangeScanner, SeparateScans, StateBackend, StateView, StoreCheckpoint, StoreLayout,
+    Visit,
+};
 use super::changes::Changes;
 use super::memory_store::MemoryView;
 use super::{RocksDbBackend, StateError, StateMemory};
@@ -66,6 +69,13 @@ impl StateBackend for LazyDatabase {
         self.database.get().map_or(Ok(()), |database| database.scan(store, min, end, visit))
     }
 
+    fn scanner(&self, store: usize, end: &[u8]) -> Box<dyn RangeScanner + '_> {
+        match self.database.get() {
+            Some(database) => database.scanner(store, end),
+            None => Box::new(SeparateScans { backend: self, store }),
+        }
+    }
+
     fn view(&self, store: usize, min: &[u8], end: Option<&[u8]>) -> Arc<dyn StateView> {
         self.database
             .get()
@@ -110,7 +120,7 @@ mod tests {
     use super::*;
 
     fn open(path: &Path) -> LazyDatabase {
-        let layout = StoreLayout { index: 0, name: Arc::from("counts"), expiry: None };
+        let layout = StoreLayout { index: 0, name: Arc::from("counts"), expiry: None, embedded_stores: 0 };
         LazyDatabase::open(path.to_path_buf(), vec![layout], &StateMemory::new(1024 * 1024)).unwrap()
     }
 

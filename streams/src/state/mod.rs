@@ -43,7 +43,7 @@ mod without_rocksdb;
 
 pub use custom_store::{CustomChange, CustomStore};
 pub use error::StateError;
-pub use key_value_store::KeyValueStore;
+pub use key_value_store::{KeyValueScanner, KeyValueStore};
 pub use query::{
     EpochStatus, ReadOnlyKeyValueStore, ReadOnlySessionStore, ReadOnlyVersionedStore, ReadOnlyWindowStore,
     StoreEntry, StoreScan, StoreSnapshot,

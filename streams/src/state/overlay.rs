@@ -5,14 +5,14 @@
 
 use std::collections::BTreeMap;
 use std::hash::BuildHasher;
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use hashbrown::{DefaultHashBuilder, HashTable};
 
 use super::StateError;
-use super::backend::StateBackend;
+use super::backend::{RangeScanner, StateBackend};
 use super::backend_range::BackendRange;
 use super::changes::Changes;
 use super::entries::{ChangeRule, Changed, Entries, HeldBackUpdate};
@@ -210,16 +210,23 @@ impl<V: Clone + 'static> Overlay<V> {
         end: Option<&[u8]>,
     ) -> impl Iterator<Item = Result<(Bytes, V, i64), StateError>> + use<'_, V> {
         let entries = &self.entries;
-        let ordered = self.ordered.get_or_insert_with(|| {
-            let key = |position: usize| Bytes::copy_from_slice(entries.key(position));
-            entries.dirty().iter().map(|position| (key(*position), *position)).collect()
-        });
+        let ordered = self.ordered.get_or_insert_with(|| ordered_changes(entries));
         let is_empty = end.is_some_and(|end| end <= min);
         let last =
             if is_empty { Bound::Excluded(min) } else { end.map_or(Bound::Unbounded, Bound::Excluded) };
         let changed = ordered.range::<[u8], _>((Bound::Included(min), last));
         let stored = BackendRange::new(self.backend.as_ref(), entries.store(), min, end);
         MergedRange::new(entries, changed.map(|(key, position)| (key.clone(), *position)), stored)
+    }
+
+    /// Returns a reader of ascending, disjoint ranges that are all before `end`.
+    pub(super) fn scanner(&mut self, end: &[u8]) -> OverlayScanner<'_, V> {
+        let entries = &self.entries;
+        OverlayScanner {
+            entries,
+            changed: self.ordered.get_or_insert_with(|| ordered_changes(entries)),
+            stored: self.backend.scanner(entries.store(), end),
+        }
     }
 
     /// Returns the estimated size of the overlay in bytes.
@@ -237,6 +244,66 @@ impl<V: Clone + 'static> Overlay<V> {
                 found.remove();
             }
         });
+    }
+}
+
+/// Returns the positions of the entries that changed since the last commit, by key.
+fn ordered_changes<V: Clone + 'static>(entries: &Entries<V>) -> BTreeMap<Bytes, usize> {
+    let key = |position: usize| Bytes::copy_from_slice(entries.key(position));
+    entries.dirty().iter().map(|position| (key(*position), *position)).collect()
+}
+
+/// Merges ranges of the backend with the uncommitted changes. Unlike [`Overlay::range`], it copies no key and reads no
+/// entry ahead.
+pub(super) struct OverlayScanner<'a, V> {
+    entries: &'a Entries<V>,
+    changed: &'a BTreeMap<Bytes, usize>,
+    stored: Box<dyn RangeScanner + 'a>,
+}
+
+impl<V: Clone + 'static> OverlayScanner<'_, V> {
+    /// Visits the entries with `min <= key < end`, in the order of their keys.
+    ///
+    /// # Errors
+    /// [`StateError`] if the backend cannot be read.
+    pub(super) fn scan(
+        &mut self,
+        min: &[u8],
+        end: &[u8],
+        mut visit: impl FnMut(&[u8], V) -> ControlFlow<()>,
+    ) -> Result<(), StateError> {
+        if end <= min {
+            return Ok(());
+        }
+        let entries = self.entries;
+        let mut changed =
+            self.changed.range::<[u8], _>((Bound::Included(min), Bound::Excluded(end))).peekable();
+        // A visit ends with `None` if the caller has read enough, and otherwise with its error.
+        let mut visit_up_to = |last: &[u8], stored: Option<&[u8]>| -> ControlFlow<Option<StateError>> {
+            while let Some((key, position)) = changed.next_if(|(key, _)| key[..] <= *last) {
+                if let Some((value, _)) = entries.value(*position) {
+                    visit(key, value.clone()).map_break(|()| None)?;
+                }
+                // A change hides the stored entry of its key.
+                if key[..] == *last {
+                    return ControlFlow::Continue(());
+                }
+            }
+            match stored.map(|stored| entries.read(stored)) {
+                Some(Ok((value, _))) => visit(last, value).map_break(|()| None),
+                Some(Err(error)) => ControlFlow::Break(Some(error)),
+                None => ControlFlow::Continue(()),
+            }
+        };
+        let mut outcome = ControlFlow::Continue(());
+        self.stored.scan(min, end, &mut |key, stored| {
+            outcome = visit_up_to(key, Some(stored));
+            if outcome.is_break() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+        if outcome.is_continue() {
+            outcome = visit_up_to(end, None);
+        }
+        outcome.break_value().flatten().map_or(Ok(()), Err)
     }
 }
 

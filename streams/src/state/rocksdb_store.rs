@@ -23,14 +23,16 @@ use rocksdb::{
 
 use super::StateError;
 use super::backend::{
-    Expiry, Found, Properties, StateBackend, StateView, StoreCheckpoint, StoreLayout, Visit,
+    Expiry, Found, Properties, RangeScanner, StateBackend, StateView, StoreCheckpoint, StoreLayout, Visit,
 };
 use super::changes::Changes;
 
 mod ingestion;
+mod scanner;
 mod view;
 
 use ingestion::ingest;
+use scanner::IteratorScanner;
 use view::{RocksDbView, range_options, visit_entries};
 
 /// Unflushed changes after which a commit also begins a flush, so that a replay after a crash stays short.
@@ -130,6 +132,13 @@ impl StateMemory {
     pub(crate) fn for_many(limit_bytes: usize) -> Self {
         Self { memtable_filter_bytes: SMALL_MEMTABLE_FILTER_BYTES, ..Self::new(limit_bytes) }
     }
+
+    /// Returns the size of a memtable's filter relative to the memtable. Each embedded store adds the filter that it
+    /// would have on its own, because a saturated filter rejects no key.
+    fn memtable_filter_ratio(&self, embedded_stores: usize) -> f64 {
+        let bytes = self.memtable_filter_bytes * (1 + embedded_stores);
+        bytes.min(MEMTABLE_FILTER_BYTES) as f64 / MEMTABLE_BYTES as f64
+    }
 }
 
 /// Committed state in a database of its own.
@@ -173,7 +182,8 @@ impl RocksDbBackend {
         checkpoint_options.set_memtable_prefix_bloom_ratio(0.0);
         let mut families = vec![ColumnFamilyDescriptor::new("default", checkpoint_options)];
         for layout in layouts {
-            let options = family_options(memory, layout.expiry.clone());
+            let mut options = family_options(memory, layout.expiry.clone());
+            options.set_memtable_prefix_bloom_ratio(memory.memtable_filter_ratio(layout.embedded_stores));
             families.push(ColumnFamilyDescriptor::new(family_name(&layout.name), options));
         }
         // RocksDB must open all existing families, including those of stores removed from the topology.
@@ -273,6 +283,10 @@ impl StateBackend for RocksDbBackend {
     fn scan(&self, store: usize, min: &[u8], end: Option<&[u8]>, visit: Visit<'_>) -> Result<(), StateError> {
         let entries = self.database.raw_iterator_cf_opt(self.family(store), range_options(end));
         visit_entries(entries, min, visit).map_err(self.failed("scan", store))
+    }
+
+    fn scanner(&self, store: usize, end: &[u8]) -> Box<dyn RangeScanner + '_> {
+        Box::new(IteratorScanner::new(self, store, end))
     }
 
     fn view(&self, store: usize, _min: &[u8], _end: Option<&[u8]>) -> Arc<dyn StateView> {
@@ -380,7 +394,7 @@ fn family_options(memory: &StateMemory, expiry: Option<Arc<Expiry>>) -> Options 
     options.set_block_based_table_factory(&blocks);
     options.set_arena_block_size(ARENA_BLOCK_BYTES);
     // Most lookups of absent keys then skip the search of the memtable.
-    options.set_memtable_prefix_bloom_ratio(memory.memtable_filter_bytes as f64 / MEMTABLE_BYTES as f64);
+    options.set_memtable_prefix_bloom_ratio(memory.memtable_filter_ratio(0));
     options.set_memtable_whole_key_filtering(true);
     // Each compaction of level 0 rewrites the base level, so that level must not dwarf the flushed files.
     options.set_max_bytes_for_level_base(4 * memory.write_buffer_bytes.min(MEMTABLE_BYTES) as u64);

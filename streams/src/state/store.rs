@@ -133,8 +133,10 @@ impl OldValues {
 pub(crate) struct StoreSetup {
     /// The name.
     pub(crate) name: Arc<str>,
-    /// The position in the topology's list of stores.
+    /// The position in the topology's list of the store, or of its host if it is embedded.
     pub(crate) index: usize,
+    /// The first bytes of all keys of an embedded store; otherwise empty.
+    pub(crate) key_prefix: Vec<u8>,
     /// Its kind.
     pub(crate) kind: StoreKind,
     /// Where committed state lives.

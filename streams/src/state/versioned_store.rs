@@ -246,6 +246,7 @@ mod tests {
         let setup = StoreSetup {
             name: "prices".into(),
             index: 0,
+            key_prefix: Vec::new(),
             kind: StoreKind::Versioned { history_ms },
             backend: Arc::new(MemoryBackend::new(Vec::new())),
             emission: Emission::EveryUpdate,

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::node::{Node, NodeRole, StoreSpec, TopicName};
+use super::node::{Node, NodeRole, StoreHost, StoreSpec, TopicName};
 use super::optimization::Optimization;
 use super::plan::TopologyPlan;
 use super::sub_topology::cut;
@@ -287,6 +287,18 @@ impl TopologyGraph {
         self.stores.len() - 1
     }
 
+    /// Embeds all other stores in the one at the position `host`.
+    pub(crate) fn embed_stores(&mut self, host: usize, key_prefix: impl Fn(&str) -> Vec<u8>) {
+        for (position, store) in self.stores.iter_mut().enumerate() {
+            assert!(store.kind == StoreKind::KeyValue, "only key-value stores can share their entries");
+            if position != host {
+                store.host = Some(StoreHost { store: host, key_prefix: key_prefix(&store.name) });
+                store.logged = false;
+                store.persistent = false;
+            }
+        }
+    }
+
     /// Returns the finished topology.
     ///
     /// # Errors
@@ -301,7 +313,7 @@ impl TopologyGraph {
         for (node, passes) in &self.null_key_filters {
             passes.store(self.leads_to_null_key_user(*node), Ordering::Relaxed);
         }
-        let sub_topologies = cut(&self.nodes);
+        let sub_topologies = cut(&self.nodes, &self.stores);
         Ok(Topology::new(TopologyPlan {
             nodes: self.nodes.clone(),
             stores: self.stores.clone(),

@@ -186,6 +186,8 @@ pub(crate) struct StoreSpec {
     pub(crate) changelog_configs: tidemill_client::Properties,
     /// The source topic that replaces the changelog, if any.
     pub(crate) source: Option<SourceChangelog>,
+    /// The store that holds its entries, if it has neither a place in the backend nor a changelog.
+    pub(crate) host: Option<StoreHost>,
     /// When its updates are forwarded; `None` uses the application's setting.
     pub(crate) emission: Option<Emission>,
     /// Whether its updates include the previous value.
@@ -208,6 +210,15 @@ pub(crate) struct StoreSpec {
     pub(crate) formats: RecordFormats,
 }
 
+/// The place of an embedded store in another key-value store.
+#[derive(Clone)]
+pub(crate) struct StoreHost {
+    /// The position of the other store in the topology's list.
+    pub(crate) store: usize,
+    /// Precedes each key of the embedded store, and no other key of the host.
+    pub(crate) key_prefix: Vec<u8>,
+}
+
 impl StoreSpec {
     /// Defines a store that `make` creates. By default it is logged, on disk if possible, and forwards every update.
     pub(crate) fn new<K: 'static, V: 'static, S: StateStore>(
@@ -224,6 +235,7 @@ impl StoreSpec {
             logged: true,
             changelog_configs: tidemill_client::Properties::new(),
             source: None,
+            host: None,
             emission: Some(Emission::EveryUpdate),
             old_values: OldValues::default(),
             is_global: false,

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::node::{Node, NodeRole};
+use super::node::{Node, NodeRole, StoreSpec};
 
 /// A connected part of the topology.
 #[derive(Debug, Clone)]
@@ -14,7 +14,7 @@ pub(crate) struct SubTopology {
     pub(crate) nodes: Vec<usize>,
     /// Its sources, in order.
     pub(crate) sources: Vec<usize>,
-    /// The stores its nodes use, in order.
+    /// The stores its nodes use, in order. An embedded store is represented by its host.
     pub(crate) stores: Vec<usize>,
     /// Whether it updates a global store and has no tasks.
     pub(crate) is_global: bool,
@@ -24,8 +24,8 @@ pub(crate) struct SubTopology {
 }
 
 /// Splits `nodes` into sub-topologies.
-pub(super) fn cut(nodes: &[Node]) -> Vec<SubTopology> {
-    let groups = groups(nodes);
+pub(super) fn cut(nodes: &[Node], specs: &[StoreSpec]) -> Vec<SubTopology> {
+    let groups = groups(nodes, specs);
     // A group is identified by its first node.
     let mut order: Vec<usize> = (0..nodes.len()).filter(|node| groups[*node] == *node).collect();
     let rank = |group: usize| {
@@ -37,7 +37,7 @@ pub(super) fn cut(nodes: &[Node]) -> Vec<SubTopology> {
         // Positions grow from parents to children, so their order is topological.
         let members: Vec<usize> = (0..nodes.len()).filter(|node| groups[*node] == group).collect();
         let stores: BTreeSet<usize> =
-            members.iter().flat_map(|node| nodes[*node].stores()).copied().collect();
+            members.iter().flat_map(|node| opened_stores(&nodes[*node], specs)).collect();
         SubTopology {
             one_by_one: one_by_one(nodes, &members),
             sources: members.iter().copied().filter(|node| is_source(*node)).collect(),
@@ -49,13 +49,18 @@ pub(super) fn cut(nodes: &[Node]) -> Vec<SubTopology> {
     order.into_iter().map(sub_topology).collect()
 }
 
+/// Returns the stores that a task opens for a node.
+fn opened_stores(node: &Node, specs: &[StoreSpec]) -> impl Iterator<Item = usize> {
+    node.stores().iter().map(|store| specs[*store].host.as_ref().map_or(*store, |host| host.store))
+}
+
 /// Returns for each node the smallest node it is connected with.
-fn groups(nodes: &[Node]) -> Vec<usize> {
+fn groups(nodes: &[Node], specs: &[StoreSpec]) -> Vec<usize> {
     let mut groups: Vec<usize> = (0..nodes.len()).collect();
     let mut first_user: HashMap<usize, usize> = HashMap::new();
     for (position, node) in nodes.iter().enumerate() {
         let by_store: Vec<usize> =
-            node.stores().iter().map(|store| *first_user.entry(*store).or_insert(position)).collect();
+            opened_stores(node, specs).map(|store| *first_user.entry(store).or_insert(position)).collect();
         for other in node.parents.iter().copied().chain(by_store) {
             let one = groups[position];
             let two = groups[other];

@@ -12,7 +12,8 @@ use super::source_queue::SourceQueue;
 use super::stream_task::Task;
 use crate::drop_reason::DropReason;
 use crate::operator::TaskError;
-use crate::operator::partition_queue::{PartitionQueue, QueueError, SourceRecord};
+use crate::operator::partition_queue::{PartitionQueue, QueueError, RecordDecoder, SourceRecord};
+use crate::operator::run::ErasedRun;
 use crate::topology::NodeRole;
 
 impl Task {
@@ -29,6 +30,7 @@ impl Task {
                 limit: if self.topology.epochs().is_some() { 0 } else { i64::MAX },
                 consumed: 0,
                 last_record_ms: -1,
+                awaits_records: false,
                 dead_letters: VecDeque::new(),
                 // Partition 0 may be the only one.
                 checks_keys: self.id.partition > 0 && self.topology.is_joined_with_repartitioned(source),
@@ -60,10 +62,17 @@ impl Task {
         records: &[SourceRecord<'_>],
         end_offset: i64,
     ) -> Result<(), TaskError> {
-        self.push_partition(&TopicPartition::new(topic, self.id.partition), records, end_offset)
+        self.push_partition(&TopicPartition::new(topic, self.id.partition), records, None, end_offset)
     }
 
-    /// As [`push`](Self::push), for any of the task's partitions.
+    /// Notes that fetched records of a partition will be pushed later, and returns their decoder.
+    pub(crate) fn announce_records(&mut self, fetched: &TopicPartition) -> Option<RecordDecoder> {
+        let source = self.queues.iter_mut().find(|source| source.partition == *fetched)?;
+        source.awaits_records = true;
+        Some(source.queue.decoder())
+    }
+
+    /// As [`push`](Self::push), for any of the task's partitions. The first records may be `decoded` already.
     ///
     /// # Errors
     /// [`TaskError`] if a record cannot be read.
@@ -71,6 +80,7 @@ impl Task {
         &mut self,
         fetched: &TopicPartition,
         records: &[SourceRecord<'_>],
+        mut decoded: Option<ErasedRun>,
         end_offset: i64,
     ) -> Result<(), TaskError> {
         let task = self.id;
@@ -80,6 +90,7 @@ impl Task {
         let source = source.expect("only the task's own topics are fetched for it");
         // The records that wait for a cut change nothing yet.
         self.needs_commit |= end_offset <= source.limit;
+        source.awaits_records = false;
         source.check_key(records);
         source.note_fetched(records);
         // The kept records are found by topic and offset.
@@ -96,7 +107,8 @@ impl Task {
                 drops.add(metrics, reason, offset);
                 drops.topic = None;
             };
-            let pushed = catch_unwind(AssertUnwindSafe(|| queue.push(rest, end_offset, &mut dropped)));
+            let pushed =
+                catch_unwind(AssertUnwindSafe(|| queue.push(rest, decoded.take(), end_offset, &mut dropped)));
             return match pushed {
                 Ok(Ok(())) => Ok(()),
                 Ok(Err(QueueError::Deserialize { offset, source: error })) => {

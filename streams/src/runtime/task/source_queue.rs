@@ -18,6 +18,8 @@ pub(crate) struct SourceQueue {
     pub(crate) consumed: i64,
     /// The Kafka timestamp of the last fetched record; -1 if there is none.
     pub(crate) last_record_ms: i64,
+    /// Whether the consumer has returned records that are not queued yet, because another thread decodes them.
+    pub(super) awaits_records: bool,
     /// Dead-letter records of undecodable input, sent once processing has passed their offset.
     pub(super) dead_letters: VecDeque<(i64, OutgoingRecord)>,
     /// Whether a join depends on the bytes of its keys, and no difference has been reported yet.
@@ -30,9 +32,14 @@ impl SourceQueue {
         self.queue.next_offset().is_some_and(|next| next > 0) || self.queue.len() > 0
     }
 
+    /// Returns whether all fetched records are processed.
+    pub(super) fn is_drained(&self) -> bool {
+        self.queue.len() == 0 && !self.awaits_records
+    }
+
     /// Returns the offset before which all records are processed. The consumer alone passes transaction markers.
     pub(crate) fn read_offset(&self, consumer: &BlockingConsumer) -> i64 {
-        let position = if self.queue.len() == 0 { consumer.known_position(&self.partition) } else { None };
+        let position = if self.is_drained() { consumer.known_position(&self.partition) } else { None };
         position.or(self.queue.next_offset()).unwrap_or(0)
     }
 

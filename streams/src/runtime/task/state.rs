@@ -218,17 +218,19 @@ impl TaskState {
         is_guarded: bool,
     ) -> TaskStores {
         let mut stores = TaskStores { slots: topology.stores().iter().map(|_| None).collect() };
-        for open in &self.stores {
-            let spec = &topology.stores()[open.index];
+        for (index, spec) in topology.stores().iter().enumerate() {
+            let opened = spec.host.as_ref().map_or(index, |host| host.store);
+            let Some(open) = self.stores.iter().find(|open| open.index == opened) else { continue };
             let is_followed = topology
                 .nodes()
                 .iter()
-                .any(|node| node.stores().contains(&open.index) && !node.children.is_empty());
+                .any(|node| node.stores().contains(&index) && !node.children.is_empty());
             // Coalescing is pointless if no downstream node receives the updates.
             let emission = if is_followed { emission } else { Emission::EveryUpdate };
-            stores.slots[open.index] = Some((spec.factory)(StoreSetup {
-                name: Arc::clone(&open.name),
+            stores.slots[index] = Some((spec.factory)(StoreSetup {
+                name: Arc::clone(&spec.name),
                 index: open.index,
+                key_prefix: spec.host.as_ref().map(|host| host.key_prefix.clone()).unwrap_or_default(),
                 kind: spec.kind,
                 old_values: spec.old_values.are_wanted(),
                 backend: Arc::clone(&self.backends[open.backend]),
@@ -245,6 +247,7 @@ impl TaskState {
             stores.slots[index] = Some((spec.factory)(StoreSetup {
                 name: Arc::clone(&spec.name),
                 index,
+                key_prefix: Vec::new(),
                 kind: spec.kind,
                 old_values: false,
                 backend: Arc::clone(globals),
@@ -368,7 +371,9 @@ pub(super) fn layout(topology: &Topology, index: usize) -> StoreLayout {
     let spec = &topology.stores()[index];
     let expiry = spec.kind.retention_ms().zip(spec.kind.row_format());
     let expiry = expiry.map(|(retention_ms, format)| Arc::new(Expiry::new(format, retention_ms)));
-    StoreLayout { index, name: Arc::clone(&spec.name), expiry }
+    let hosts = topology.stores().iter().filter_map(|other| other.host.as_ref());
+    let embedded_stores = hosts.filter(|host| host.store == index).count();
+    StoreLayout { index, name: Arc::clone(&spec.name), expiry, embedded_stores }
 }
 
 #[cfg(test)]

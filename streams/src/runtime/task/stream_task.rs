@@ -218,8 +218,7 @@ impl Task {
     /// Records whether the task has processed its topics to their ends, for the punctuations that are due at `wall_ms`.
     pub(crate) fn note_lag(&mut self, wall_ms: i64, lag: impl Fn(&TopicPartition) -> Option<i64>) {
         if self.next_wall_clock_ms().is_some_and(|due_ms| due_ms <= wall_ms) {
-            let is_behind =
-                |source: &&SourceQueue| source.queue.len() > 0 || lag(&source.partition) != Some(0);
+            let is_behind = |source: &&SourceQueue| !source.is_drained() || lag(&source.partition) != Some(0);
             self.nodes.set_lagging(
                 self.queues.iter().filter(is_behind).map(|source| source.partition.clone()).collect(),
             );

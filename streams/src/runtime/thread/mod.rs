@@ -4,6 +4,7 @@
 //! * `tasks`, `assigned_partitions` and `shared_context` hold a thread's tasks and their inputs.
 //! * `awaited_tasks` shortens the handover of tasks between members.
 //! * `fetched`, `backpressure`, `scheduler` and `run_size` decide which records are processed next.
+//! * `decoding` deserializes the input of a task in epochs on a second thread.
 //! * `record_sender`, `commit_interval` and `overlay_memory` produce the output and decide when to commit.
 //! * `shared_threads` and `waiting` multiplex the loops of several applications onto a few OS threads.
 //! * `global_thread` updates the global tables.
@@ -12,6 +13,7 @@ pub(super) mod assigned_partitions;
 mod awaited_tasks;
 pub(super) mod backpressure;
 pub(super) mod commit_interval;
+mod decoding;
 pub(super) mod fetched;
 pub(super) mod global_thread;
 pub(super) mod overlay_memory;

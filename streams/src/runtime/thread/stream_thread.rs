@@ -19,9 +19,11 @@ use tidemill_recovery::{Recoverable, Recovery};
 
 use super::awaited_tasks::AwaitedTasks;
 use super::commit_interval::CommitPace;
+use super::decoding::{Decoding, is_worth_a_thread};
 use super::run_size::MAX_PROCESSING;
 use super::tasks::{ThreadTasks, warn_of_abandoned_commit};
 use super::waiting::yield_now;
+use crate::operator::run::ErasedRun;
 use crate::operator::task_metrics::TaskMetrics;
 use crate::runtime::alignment::PEER_WAIT;
 use crate::runtime::assignor::{AssignmentInbox, AssignmentInstructions};
@@ -304,15 +306,15 @@ impl StreamThread {
             tracing::info!("tasks moving here were not revoked by their owner in time; forcing a rebalance");
             self.consumer.enforce_rebalance();
         }
-        for (index, batch) in polled.batches().enumerate() {
-            if let Err(failure) = self.owned.with_tasks(|tasks| tasks.push(batch)) {
-                if failure.is_outage() && !self.options.config.is_exactly_once() {
-                    self.commit_before_retry(&polled.batches().as_slice()[index..]).await;
-                }
-                return Err(failure);
-            }
+        if let Some(decoding) = self.start_decoding(&polled)? {
+            // The queues hold the records of the previous poll.
+            self.process()?;
+            self.push(&polled, decoding.finish()).await?;
+            self.has_more = true;
+        } else {
+            self.push(&polled, Vec::new()).await?;
+            self.process()?;
         }
-        self.process()?;
         self.owned.with_tasks(|tasks| {
             if tasks.has_warm_up_caught_up() {
                 tracing::info!("warm-up tasks have caught up; forcing a rebalance");
@@ -334,6 +336,29 @@ impl StreamThread {
             self.options.status.report(self.options.number, phase, metrics, restoring);
             Ok(())
         })
+    }
+
+    /// Starts to decode the records of a large poll on another thread, if the task runs in epochs.
+    fn start_decoding(&self, polled: &Polled) -> Result<Option<Arc<Decoding>>, ThreadError> {
+        let Some(runtime) = self.options.config.runtime.as_ref().filter(|_| is_worth_a_thread(polled)) else {
+            return Ok(None);
+        };
+        let decoding = self.owned.with_tasks(|tasks| Ok(tasks.announce(polled)))?;
+        Ok(decoding.map(|decoding| decoding.start(runtime)))
+    }
+
+    /// Queues polled records. `decoded` is empty, or has an element for each batch.
+    async fn push(&mut self, polled: &Polled, decoded: Vec<Option<ErasedRun>>) -> Result<(), ThreadError> {
+        let mut decoded = decoded.into_iter();
+        for (index, batch) in polled.batches().enumerate() {
+            if let Err(failure) = self.owned.with_tasks(|tasks| tasks.push(batch, decoded.next().flatten())) {
+                if failure.is_outage() && !self.options.config.is_exactly_once() {
+                    self.commit_before_retry(&polled.batches().as_slice()[index..]).await;
+                }
+                return Err(failure);
+            }
+        }
+        Ok(())
     }
 
     /// Commits the processed records if the next one cannot be decoded for now. The tasks are consistent at this point, and

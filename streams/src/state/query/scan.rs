@@ -158,7 +158,7 @@ mod tests {
     const KEYS: u32 = 3_000;
 
     fn database(path: &Path) -> Arc<dyn StateBackend> {
-        let layout = StoreLayout { index: 0, name: "names".into(), expiry: None };
+        let layout = StoreLayout { index: 0, name: "names".into(), expiry: None, embedded_stores: 0 };
         Arc::new(RocksDbBackend::open(path, &[layout], &StateMemory::new(1024 * 1024)).unwrap())
     }
 

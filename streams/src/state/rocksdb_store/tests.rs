@@ -14,8 +14,8 @@ fn checkpoint(changelog_offset: i64, time_ms: i64) -> StoreCheckpoint {
 
 fn layouts(expiry: Option<Arc<Expiry>>) -> Vec<StoreLayout> {
     vec![
-        StoreLayout { index: 3, name: "counts".into(), expiry: None },
-        StoreLayout { index: 5, name: "by-hour".into(), expiry },
+        StoreLayout { index: 3, name: "counts".into(), expiry: None, embedded_stores: 0 },
+        StoreLayout { index: 5, name: "by-hour".into(), expiry, embedded_stores: 0 },
     ]
 }
 
@@ -161,7 +161,7 @@ fn database_opens_after_a_store_is_removed_from_the_topology() {
 #[test]
 fn store_named_default_does_not_share_the_checkpoint_column_family() {
     let folder = tempfile::tempdir().unwrap();
-    let layouts = [StoreLayout { index: 3, name: "default".into(), expiry: None }];
+    let layouts = [StoreLayout { index: 3, name: "default".into(), expiry: None, embedded_stores: 0 }];
     let open = || RocksDbBackend::open(folder.path(), &layouts, &StateMemory::new(1024 * 1024)).unwrap();
     let backend = open();
     backend.apply(&Changes::of(3, [(b"default", Some(b"1"))]), &[(3, checkpoint(7, 40))]).unwrap();

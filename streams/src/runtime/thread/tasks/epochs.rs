@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidemill_client::{BlockingConsumer, OffsetAndMetadata};
+use tidemill_client::{BlockingConsumer, OffsetAndMetadata, Polled};
 use tidemill_cuts::Cut;
 
 use super::ThreadTasks;
@@ -10,6 +10,7 @@ use crate::runtime::epochs::{CutOutput, EpochProgress};
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::task::partition_time;
 use crate::runtime::task::stream_task::Task;
+use crate::runtime::thread::decoding::Decoding;
 
 impl ThreadTasks {
     pub(in crate::runtime::thread) fn runs_in_epochs(&self) -> bool {
@@ -51,6 +52,13 @@ impl ThreadTasks {
         if self.epochs.take().is_some() {
             self.context.published.clear_cuts();
         }
+    }
+
+    /// Returns the work of decoding polled records beside the task, if it runs in epochs. They must be pushed before the next
+    /// poll.
+    pub(in crate::runtime::thread) fn announce(&mut self, polled: &Polled) -> Option<Decoding> {
+        let task = self.running.values_mut().next().filter(|_| self.epochs.is_some())?;
+        Some(Decoding::new(polled, |partition| task.announce_records(partition)))
     }
 
     pub(super) fn set_epoch_limits(&mut self, consumer: &BlockingConsumer) -> Result<(), ThreadError> {

@@ -20,6 +20,7 @@ use super::overlay_memory::OverlayPart;
 use super::record_sender::RecordSender;
 use super::scheduler::Scheduler;
 use super::shared_context::SharedTaskContext;
+use crate::operator::run::ErasedRun;
 use crate::operator::task_metrics::TaskMetrics;
 use crate::runtime::alignment::Alignment;
 use crate::runtime::config::StreamsConfig;
@@ -308,11 +309,16 @@ impl ThreadTasks {
         self.pending.is_restoring()
     }
 
-    /// Queues the records of a fetched batch. Batches of tasks that are not running here are ignored.
+    /// Queues the records of a fetched batch, whose first ones may be `decoded` already. Batches of tasks that are not running
+    /// here are ignored.
     ///
     /// # Errors
     /// [`ThreadError`] if the batch or one of its records cannot be read.
-    pub(crate) fn push(&mut self, batch: &ConsumedBatch) -> Result<(), ThreadError> {
+    pub(crate) fn push(
+        &mut self,
+        batch: &ConsumedBatch,
+        decoded: Option<ErasedRun>,
+    ) -> Result<(), ThreadError> {
         let reader = self.assigned.task_of(batch.topic_partition());
         let Some((id, task)) = reader.and_then(|id| Some((id, self.running.get_mut(&id)?))) else {
             return Ok(());
@@ -323,7 +329,8 @@ impl ThreadTasks {
             self.context.clock.now().monotonic,
         );
         let records = records_of(batch)?;
-        task.push_partition(batch.topic_partition(), &records, batch.next_offset()).map_err(ThreadError::Task)
+        task.push_partition(batch.topic_partition(), &records, decoded, batch.next_offset())
+            .map_err(ThreadError::Task)
     }
 
     /// See [`Scheduler::process`]. Commits early if aligned tasks wait for it.
