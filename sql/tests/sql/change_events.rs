@@ -4,6 +4,7 @@ use serde_json::{Value as Json, json};
 use tidemill_client::ProducerRecord;
 
 use crate::cluster::{Cluster, Server};
+use crate::expired_offsets::DYNAMIC_MEMBERSHIP;
 
 /// Returns the change event of a row whose first `keys` fields are its key; it deletes the row unless `is_live`.
 pub(crate) fn event(
@@ -79,6 +80,33 @@ fn a_join_of_change_events_follows_deletes_and_keeps_unchanged_values_and_types(
     server.expect(typed, &json!([[true]]));
     server.stop();
     cluster.plain_server("a").expect("SELECT * FROM orders;", &json!([[0, 0, "{}"], [1, 4, "{}"]]));
+}
+
+#[test]
+fn a_view_restores_unchanged_values_from_its_only_changelog() {
+    let cluster = Cluster::start();
+    let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
+    create_topics(&server, &["orders"]);
+    cluster.write_all((0..3).map(|id| order(id, 0, &format!("[{id}]"), true)));
+    server.execute(
+        "CREATE SOURCE TABLE orders WITH (KAFKA_TOPIC='orders', FORMAT='DEBEZIUM_JSON');
+         CREATE MATERIALIZED VIEW v AS SELECT a.id, MAX(b.details) AS details FROM orders a JOIN orders b ON a.customer = b.id GROUP BY a.id;",
+    );
+    server.expect("SELECT * FROM v;", &json!([[0, "[0]"], [1, "[0]"], [2, "[0]"]]));
+    let topics = cluster.broker.admin().list_topics().unwrap().into_iter().map(|topic| topic.name);
+    let of_state = topics.filter(|name| name.contains("-VIEW_V_") && !name.contains("-tidemill-"));
+    assert_eq!(Vec::from_iter(of_state.map(|name| name.ends_with("-rows-changelog"))), [true]);
+    server.stop();
+
+    let server = cluster.server_with("b", &[DYNAMIC_MEMBERSHIP]);
+    let unchanged = "__debezium_unavailable_value";
+    cluster.write_all([
+        order(1, 2, unchanged, true),
+        order(2, 1, unchanged, true),
+        order(3, 3, unchanged, true),
+    ]);
+    server.expect("SELECT * FROM v;", &json!([[0, "[0]"], [1, "[2]"], [2, "[1]"], [3, null]]));
+    server.wait_for_view("RUNNING", "omits an unchanged TOASTed value");
 }
 
 #[test]

@@ -139,6 +139,32 @@ fn truncate_empties_a_table_with_one_partition() {
 }
 
 #[test]
+fn truncate_empties_a_view_of_a_windowed_table() {
+    let cluster = Cluster::start();
+    let server = start(
+        &cluster,
+        [],
+        "CREATE TABLE t (id INT PRIMARY KEY, x INT) WITH (KAFKA_TOPIC='t', FORMAT='DEBEZIUM_JSON', WINDOW_TYPE='TUMBLING', WINDOW_SIZE='1 SECOND');
+         CREATE MATERIALIZED VIEW v AS SELECT COUNT(*) AS n FROM t;",
+    );
+    let bound = |name, time: i64| {
+        (name, json!({ "type": "int64", "name": "org.apache.kafka.connect.data.Timestamp" }), json!(time))
+    };
+    let windowed = |id: i32| {
+        event(
+            "t",
+            &[("id", json!("int32"), json!(id)), bound("windowstart", 0), bound("windowend", 1_000)],
+            3,
+            true,
+        )
+    };
+    cluster.write_all([windowed(1), windowed(2)]);
+    server.expect("SELECT n FROM v;", &json!([[2]]));
+    cluster.write_all([keyless("t", None, None), windowed(3)]);
+    server.expect("SELECT n FROM v;", &json!([[1]]));
+}
+
+#[test]
 fn a_table_without_a_key_counts_its_rows() {
     let cluster = Cluster::start();
     let inserts = [1, 1, 1, 2].map(|value| keyless("c", None, Some(value)));

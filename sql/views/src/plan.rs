@@ -70,9 +70,11 @@ impl ViewPlan {
     /// type `varchar`.
     pub const PARTITIONED_VERSION: u32 = 7;
     /// Version 8 adds the execution in epochs, and `TimeFilter`.
-    pub const VERSION: u32 = 8;
+    pub const EPOCH_VERSION: u32 = 8;
+    /// Version 9 has the state layout of [`Self::has_one_changelog`], and the `row_keys` of joins.
+    pub const VERSION: u32 = 9;
 
-    /// Returns the version of a new plan: the first of 4, 7 and 8 that has its features, so that older servers can run it.
+    /// Returns the version of a new plan: the first of 4, 7, 8 and 9 that has its features, so that older servers can run it.
     pub(crate) fn required_version(&self) -> u32 {
         let interval_length = Function::Named(INTERVAL_LENGTH.to_owned());
         let mut expressions = self.nodes.iter().flat_map(|node| node.operator.expressions());
@@ -85,11 +87,16 @@ impl ViewPlan {
             Execution::Partitioned
                 if self.nodes.iter().any(|node| matches!(node.operator, Operator::TimeFilter(_))) =>
             {
-                Self::VERSION
+                Self::EPOCH_VERSION
             }
             Execution::Partitioned if has_later_features => Self::PARTITIONED_VERSION,
             Execution::Partitioned => Self::KSQLDB_VERSION,
         }
+    }
+
+    /// Returns whether all state is in one store, in which `Latest` has the only copy of the rows of a captured table.
+    pub(crate) fn has_one_changelog(&self) -> bool {
+        !self.execution.is_partitioned() && self.version > Self::EPOCH_VERSION
     }
 
     /// Returns whether the result depends on when its input was read, so that it cannot be computed again.
@@ -276,7 +283,7 @@ pub struct Scan {
     pub columns: Vec<Field>,
 }
 
-/// Whether the record has a value, and its partition, sequence number and time. The sequence number keeps the equal
+/// Whether the record has a value (NULL for a `TRUNCATE`), and its partition, sequence number and time. The sequence number keeps the equal
 /// upserts of a batch apart; stored plans call it `offset`.
 pub(crate) const UPSERT_COLUMNS: [(&str, SqlType); 4] = [
     ("is_present", SqlType::Boolean),
@@ -340,6 +347,13 @@ pub struct Join {
     pub condition: Option<Scalar>,
     /// When the stored rows of the left and of the right input expire; `None` keeps them.
     pub(crate) deadlines: [Option<Deadline>; 2],
+    /// For each input, the columns that identify one of the rows with a join key, if any are known.
+    #[serde(default, skip_serializing_if = "are_unknown")]
+    pub(crate) row_keys: [Option<Vec<usize>>; 2],
+}
+
+fn are_unknown(row_keys: &[Option<Vec<usize>>; 2]) -> bool {
+    row_keys.iter().all(Option::is_none)
 }
 
 /// A pair of columns that must be equal.

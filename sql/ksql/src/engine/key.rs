@@ -36,7 +36,7 @@ impl Key {
     pub(super) const NULL: Self =
         Self { columns: None, window: None, problem: None, original_partition: None };
 
-    pub(super) fn is_null(&self) -> bool {
+    pub fn is_null(&self) -> bool {
         self.columns.is_none()
     }
 

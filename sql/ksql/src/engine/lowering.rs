@@ -197,7 +197,12 @@ impl Lowering {
         let warning = Some(spread_warning(source));
         // The stored rows of change events have all columns, which a replacement of the query may need.
         let needed = if source.has_change_events() { &Needed::Whole } else { &self.needed };
-        let stream = source::read(self, source, needed, RecordTime::Event, warning)?;
+        let options = source::ReadOptions {
+            record_time: RecordTime::Event,
+            spread_warning: warning,
+            reader_keeps_rows: false,
+        };
+        let stream = source::read(self, source, needed, options)?;
         Ok(match source.kind {
             SourceKind::Stream => Flow::Stream(stream),
             SourceKind::Table => Flow::Table(stream.to_table(Materialized::with(RowSerde))),

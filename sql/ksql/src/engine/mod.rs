@@ -64,5 +64,6 @@ pub use pull::{LocalTable, PullRules, check_pull, pull};
 pub use record_encoder::RecordEncoder;
 pub use scan::{ScanCounts, TopicScan};
 pub use shared_rows::SharedRows;
-pub use source::{RecordTime, columns as stored_columns, put_behind_value, read as read_source};
+pub use source::{ReadOptions, RecordTime, columns as stored_columns, put_behind_value, read as read_source};
 pub use tally::{CurrentFailures, OperatorInstance, Tally, TallyKind, TallySummary};
+pub use unchanged_columns::fill as fill_unchanged_columns;

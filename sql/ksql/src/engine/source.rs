@@ -56,15 +56,25 @@ pub enum RecordTime {
     Kafka,
 }
 
-/// Adds a source to the topology. Only the `needed` columns are decoded. `spread_warning` is given if a key that is in
-/// several partitions of a table would make the result wrong. Only then are the schemas of its keys compared.
+/// How a query reads a source.
+pub struct ReadOptions {
+    pub record_time: RecordTime,
+    /// Given if a key that is in several partitions of a table would make the result wrong. Only then are the schemas of its
+    /// keys compared.
+    pub spread_warning: Option<String>,
+    /// Whether the reader keeps the last row of each key of a table. It must then restore the unchanged columns of change
+    /// events itself, and gets a `TRUNCATE` as a tombstone with a null key.
+    pub reader_keeps_rows: bool,
+}
+
+/// Adds a source to the topology. Only the `needed` columns are decoded.
 pub fn read(
     lowering: &Lowering,
     source: &Source,
     needed: &Needed,
-    record_time: RecordTime,
-    spread_warning: Option<String>,
+    options: ReadOptions,
 ) -> Result<Stream, LoweringError> {
+    let ReadOptions { record_time, spread_warning, reader_keeps_rows } = options;
     let Lowering { builder, problems, properties, rows, .. } = lowering;
     if source.is_keyless() {
         return keyless::read(builder, source, problems);
@@ -104,7 +114,7 @@ pub fn read(
     let stream = builder.stream(&source.topic.name, consumed);
     let key = KeySerde::new(&source.schema, &source.internal_key_format())?;
     if source.has_change_events() && source.kind == SourceKind::Table {
-        return Ok(last_rows::read(builder, &stream, extension, key));
+        return Ok(last_rows::read(builder, &stream, extension, key, !reader_keeps_rows));
     }
     let stream = stream.process_values(move || extension.clone(), &[]).key_serde(key.clone());
     if !source.has_change_events() {

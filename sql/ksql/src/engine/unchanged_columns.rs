@@ -9,7 +9,7 @@ use super::problems::Problems;
 
 /// Replaces each unavailable value with that of the previous row of the same key. Without a previous row,
 /// uses null and logs an error.
-pub(super) fn fill(row: &mut Row, previous: Option<&Row>, problems: &Problems) {
+pub fn fill(row: &mut Row, previous: Option<&Row>, problems: &Problems) {
     if !row.iter().any(is_unavailable) {
         return;
     }

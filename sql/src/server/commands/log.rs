@@ -32,8 +32,10 @@ use crate::session::{CommandDetails, Transition};
 /// views in their versions 1 to 4. Version 7 adds replacements, refreshes, `CASCADE` and tables without a key.
 /// Version 8 adds the view plans of version 5, and the types of the `postgres` dialect. Version 9 adds plain views, and the
 /// view plans of version 6. Version 10 adds the type `varchar`, the view plans of version 7, tables that own their topics, and
-/// `ALTER VIEW`. Version 11 adds the view plans of version 8, which run in epochs.
-const VERSION: u32 = 11;
+/// `ALTER VIEW`. Version 11 adds the view plans of version 8, which run in epochs, and indexes. Version 12 adds the view
+/// plans of version 9.
+const VERSION: u32 = 12;
+const VERSION_OF_EPOCHS: u32 = 11;
 const VERSION_OF_DIALECTS: u32 = 10;
 const VERSION_OF_REPLACEMENTS: u32 = 7;
 /// The version of the other statements about views.
@@ -106,6 +108,11 @@ impl Command {
     /// Marks a statement about a plain view, with a type of the `postgres` dialect, or with a view plan of version 7.
     pub(crate) fn with_dialect_version(self) -> Self {
         Self { version: VERSION_OF_DIALECTS, ..self }
+    }
+
+    /// Marks a statement about an index, or with a view plan of version 8.
+    pub(crate) fn with_epoch_version(self) -> Self {
+        Self { version: VERSION_OF_EPOCHS, ..self }
     }
 
     /// Marks a statement with the latest view plan.

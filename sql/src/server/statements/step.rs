@@ -183,7 +183,7 @@ pub(crate) fn command_of(parsed: &ParsedStatement, session: &Session, properties
             command.with_dialect_version()
         }
         Statement::RenamePlainView { .. } | Statement::DropPlainView { .. } => command.with_dialect_version(),
-        Statement::CreateIndex(_) | Statement::DropIndex { .. } => command.with_latest_version(),
+        Statement::CreateIndex(_) | Statement::DropIndex { .. } => command.with_epoch_version(),
         Statement::DropSource { cascades: true, .. } => command.with_replacement_version(),
         Statement::DropSource { is_view: true, .. } => command.of_view(None),
         _ => command,
@@ -201,6 +201,7 @@ pub(crate) fn command_of(parsed: &ParsedStatement, session: &Session, properties
             command.with_dialect_version()
         }
         _ if plan_version == Some(ViewPlan::PARTITIONED_VERSION) => command.with_dialect_version(),
+        _ if plan_version == Some(ViewPlan::EPOCH_VERSION) => command.with_epoch_version(),
         _ if plan_version == Some(ViewPlan::VERSION) => command.with_latest_version(),
         _ => command,
     }

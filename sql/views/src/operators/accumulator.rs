@@ -204,6 +204,9 @@ impl Accumulator {
             encoding::write_all(self.columns.iter().map(|column| &row[*column]), &mut key);
             sums.entry_ref(&key[..]).or_insert((row, start, 0)).2 += weight;
         }
+        if sums.len() > 1 {
+            state.prefetch(sums.keys())?;
+        }
         let mut distinct = WeightedRows::new();
         for (key, (row, start, count)) in sums.into_iter().filter(|(_, (.., count))| *count != 0) {
             let values = vec![Value::Bigint(start.try_into().expect("a length fits"))];

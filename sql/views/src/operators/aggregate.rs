@@ -80,9 +80,9 @@ impl Operator for Aggregate {
     }
 
     fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
-        grouped(changes, GROUPS, &self.keys)
-            .iter()
-            .try_for_each(|(key, changes)| self.update(key, changes, step))
+        let groups = grouped(changes, GROUPS, &self.keys);
+        step.state.prefetch(groups.iter().map(|(key, _)| key))?;
+        groups.iter().try_for_each(|(key, changes)| self.update(key, changes, step))
     }
 
     fn release(&mut self, step: &mut StepContext<'_>) {

@@ -52,12 +52,16 @@ impl FinalAggregate {
 
 impl Operator for FinalAggregate {
     fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
-        for (keys, changes) in grouped(changes, &[], &self.keys) {
+        let mut groups = grouped(changes, &[], &self.keys);
+        for (key, changes) in &mut groups {
             // Only a failed expression, which has been reported, leaves a group without a time.
             let times =
                 self.deadlines.iter().filter_map(|deadline| needed_until(Some(*deadline), &changes[0].row));
-            let mut key = self.queue.prefix(times.min().unwrap_or(i64::MAX));
+            let keys = std::mem::replace(key, self.queue.prefix(times.min().unwrap_or(i64::MAX)));
             key.extend(keys);
+        }
+        step.state.prefetch(groups.iter().map(|(key, _)| key))?;
+        for (key, changes) in groups {
             let new = || StateEntry { values: nulls(2 * self.calls.len()), ..StateEntry::default() };
             let mut group = step.state.take(&key)?.unwrap_or_else(new);
             if group.count > 0 {

@@ -12,17 +12,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
 use tidemill_streams::{Processor, ProcessorContext, PunctuationId, PunctuationType, Record};
 
 use super::failures::FailureCounter;
 use super::interface::{Message, Operator, Outcome, StepContext};
-use super::state::{OperatorState, PrefixCursor, Store};
+use super::state::{OperatorState, Store};
+use super::sweeper::StateSweeper;
 
-/// Each write pays for checking this many entries, which keeps the expired state within a constant factor of the rest.
-const CHECKS_PER_WRITE: usize = 2;
-/// The limit on the checks in one call.
-const MAX_CHECKS: usize = 50_000;
 /// The most changes in one message, which the next operator holds in memory at once.
 const MAX_CHANGES: usize = 4_096;
 
@@ -51,43 +47,6 @@ pub(crate) struct OperatorHost {
     emitted: Arc<AtomicU64>,
 }
 
-/// Scans the state in rounds, a few pages per call, and deletes the expired entries.
-struct StateSweeper {
-    cursor: PrefixCursor,
-    /// The number of entries that may still be checked. Writes add to it.
-    checks: usize,
-    /// The key of the last expired entry. All keys that start with it are deleted too.
-    expired: Option<Bytes>,
-    /// The watermark at the start of the latest round. Another round with the same one would find nothing.
-    round_watermark: i64,
-}
-
-impl StateSweeper {
-    fn sweep(&mut self, state: &mut OperatorState<'_>, watermark: i64) -> Outcome {
-        self.checks = MAX_CHECKS.min(self.checks + state.writes * CHECKS_PER_WRITE);
-        if self.cursor.is_done && watermark > self.round_watermark {
-            self.cursor = PrefixCursor::new(&[]);
-            self.round_watermark = watermark;
-        }
-        // An entry and its dependants go together, so that a restart leaves none behind.
-        while !self.cursor.is_done && (self.checks > 0 || self.expired.is_some()) {
-            for (key, entry) in state.page(&mut self.cursor)? {
-                self.checks = self.checks.saturating_sub(1);
-                self.expired.take_if(|expired| !key.starts_with(expired));
-                if self.expired.is_some() || entry.needed_until.is_some_and(|until| until < watermark) {
-                    state.delete(&key)?;
-                    self.expired.get_or_insert(key);
-                }
-            }
-            self.expired.take_if(|expired| self.cursor.is_done || !self.cursor.next.starts_with(expired));
-            if self.cursor.is_done {
-                self.checks = 0;
-            }
-        }
-        Ok(())
-    }
-}
-
 impl OperatorHost {
     pub(crate) fn new(
         operator: Box<dyn Operator>,
@@ -95,12 +54,6 @@ impl OperatorHost {
         inputs: usize,
         emitted: Arc<AtomicU64>,
     ) -> Self {
-        let sweeper = StateSweeper {
-            cursor: PrefixCursor::new(&[]),
-            checks: 0,
-            expired: None,
-            round_watermark: i64::MIN,
-        };
         Self {
             operator,
             store,
@@ -108,7 +61,7 @@ impl OperatorHost {
             timer: None,
             watermarks: vec![i64::MIN; inputs],
             forwarded_watermark: i64::MIN,
-            sweeper,
+            sweeper: StateSweeper::new(),
             failures: None,
             emitted,
         }

@@ -53,11 +53,11 @@
 //!
 //! # State
 //!
+//! `join_rows` has the entries of the rows of each side.
+//!
 //! ```text
-//! entry       key                   count          values
-//! left row    1 | join key | row    multiplicity   degree, if the side has degrees
-//! right row   2 | join key | row    multiplicity   degree, if the side has degrees
-//! backlog     3 | sequence number   weight         is right side, row, resume key or NULL, degree so far
+//! entry     key                   count    values
+//! backlog   3 | sequence number   weight   is right side, row, resume key or NULL, degree so far
 //! ```
 
 use std::cell::LazyCell;
@@ -66,26 +66,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use datafusion::common::Result;
-use hashbrown::HashMap;
 use tidemill_sql_core::value::{Row, Value, memory_bytes};
 
 use super::changes::{Change, net};
 use super::evaluator::{Evaluator, ExpressionCompiler};
-use super::interface::{Operator, Outcome, StepContext, needed_until};
-use super::state::{PrefixCursor, StateEntry, corrupt, row_in};
+use super::interface::{Operator, Outcome, StepContext};
+use super::join_rows::{JoinRows, RowUpdate, StoredRow};
+use super::state::{PrefixCursor, StateEntry, corrupt};
 use crate::encoding::{self, Reader};
 use crate::plan::{self, JoinKind, Side};
 
-/// The first byte of each kind of state key.
-const LEFT_ROWS: u8 = 1;
-const RIGHT_ROWS: u8 = 2;
 const BACKLOG: &[u8] = &[3];
 
 /// The estimated size of the pairs that one call may build. The last probe or page may exceed it.
 const BUDGET_BYTES: usize = 8 << 20;
-/// A join key is hot if the probed side has more distinct rows for it, or more bytes of them.
-const HOT_KEY_ROWS: usize = 64;
-const HOT_KEY_BYTES: usize = BUDGET_BYTES / HOT_KEY_ROWS;
 
 /// The join operator of one task. Both inputs are partitioned by the join key.
 #[derive(Clone)]
@@ -94,8 +88,8 @@ pub(super) struct SymmetricHashJoin {
     plan: plan::Join,
     /// The non-equi condition, over the left columns followed by the right columns.
     condition: Option<Evaluator>,
-    /// The number of columns of each side.
-    widths: [usize; 2],
+    /// The stored rows of each side.
+    rows: [JoinRows; 2],
     /// The sequence numbers of the probes in the backlog. Only the first probe can have made progress.
     backlog: Range<i64>,
 }
@@ -109,22 +103,6 @@ struct PendingProbe {
     resume_key: Option<Bytes>,
     /// The degree of the changed row, counting the matches found so far.
     degree: i64,
-}
-
-/// A stored row of the probed side. It has the join key of the probe, but may fail the non-equi condition.
-struct StoredRow {
-    /// The state key, under which a changed degree is written back.
-    key: Bytes,
-    /// The multiplicity and the degree.
-    entry: StateEntry,
-    /// The columns, decoded from `key`.
-    row: Vec<Value>,
-}
-
-impl StoredRow {
-    fn decode(prefix: &[u8], key: Bytes, entry: StateEntry) -> Outcome<Self> {
-        Ok(Self { row: row_in(&key, prefix.len())?, key, entry })
-    }
 }
 
 impl PendingProbe {
@@ -175,29 +153,6 @@ fn backlog_key(sequence_number: i64) -> Vec<u8> {
     key
 }
 
-/// Appends the rows under `prefix` to `stored`, and returns their range. For a hot key, it appends nothing
-/// and returns `None`.
-fn read_unless_hot(
-    prefix: &[u8],
-    stored: &mut Vec<StoredRow>,
-    step: &mut StepContext<'_>,
-) -> Outcome<Option<Range<usize>>> {
-    let start = stored.len();
-    let mut bytes = 0;
-    let mut is_hot = false;
-    step.state.scan(PrefixCursor::new(prefix), |key, entry| {
-        bytes += key.len();
-        stored.push(StoredRow::decode(prefix, key, entry)?);
-        is_hot = stored.len() - start > HOT_KEY_ROWS || bytes > HOT_KEY_BYTES;
-        Ok(!is_hot)
-    })?;
-    if is_hot {
-        stored.truncate(start);
-        return Ok(None);
-    }
-    Ok(Some(start..stored.len()))
-}
-
 impl Operator for SymmetricHashJoin {
     /// Recovers the bounds of the backlog from the state.
     fn start(&mut self, step: &mut StepContext<'_>) -> Outcome {
@@ -217,7 +172,7 @@ impl Operator for SymmetricHashJoin {
         let mut probes: Vec<PendingProbe> =
             net(changes.to_vec()).into_iter().map(|change| PendingProbe::new(side, change)).collect();
         if !self.has_backlog() {
-            probes = self.probe_in_batch(probes, &mut budget_bytes, step)?;
+            probes = self.probe_in_batch(side, probes, &mut budget_bytes, step)?;
         }
         for mut probe in probes {
             // No change may overtake the backlog.
@@ -277,15 +232,23 @@ impl SymmetricHashJoin {
         Ok(Self {
             plan: plan.clone(),
             condition,
-            widths: [left_width, compiler.fields.len() - left_width],
+            rows: [
+                JoinRows::new(plan, Side::Left, left_width),
+                JoinRows::new(plan, Side::Right, compiler.fields.len() - left_width),
+            ],
             backlog: 0..0,
         })
+    }
+
+    fn rows_of(&self, side: Side) -> &JoinRows {
+        &self.rows[side.index()]
     }
 
     /// Completes probes of one side together, reading the stored rows of each join key once. Returns the
     /// deferred probes in order: those of hot keys, and all that follow the end of the budget.
     fn probe_in_batch(
         &self,
+        side: Side,
         probes: Vec<PendingProbe>,
         budget_bytes: &mut usize,
         step: &mut StepContext<'_>,
@@ -295,20 +258,13 @@ impl SymmetricHashJoin {
         let mut ranges = Vec::with_capacity(probes.len());
         // The probes of a key share one copy of its rows, so each sees the degrees that the previous one
         // left.
+        let probed = self.rows_of(side.other());
+        let prefixes: Vec<_> =
+            probes.iter().map(|probe| probed.key_prefix(side, &probe.change.row)).collect();
         let mut stored = Vec::new();
-        let mut range_by_prefix = HashMap::<Vec<u8>, Option<Range<usize>>>::new();
-        for probe in probes {
-            let range = match self.key_prefix(probe.side.other(), probe.side, &probe.change.row) {
-                _ if *budget_bytes == 0 => None,
-                // A NULL key has no rows to probe.
-                None => Some(0..0),
-                Some(prefix) if let Some(range) = range_by_prefix.get(&prefix) => range.clone(),
-                Some(prefix) => {
-                    let range = read_unless_hot(&prefix, &mut stored, step)?;
-                    range_by_prefix.entry(prefix).or_insert(range).clone()
-                }
-            };
-            if let Some(range) = range {
+        let found = probed.read_all(&prefixes, BUDGET_BYTES, &mut stored, &mut step.state)?;
+        for (probe, range) in probes.into_iter().zip(found) {
+            if let Some(range) = range.filter(|_| *budget_bytes > 0) {
                 *budget_bytes = budget_bytes.saturating_sub(self.cost_bytes(&probe, &stored[range.clone()]));
                 ranges.push(range);
                 batch.push(probe);
@@ -317,7 +273,7 @@ impl SymmetricHashJoin {
             }
         }
         self.emit_matches(&mut batch, &ranges, &mut stored, step)?;
-        batch.iter().try_for_each(|probe| self.complete_probe(probe, step))?;
+        self.complete_probes(side, &batch, step)?;
         Ok(deferred)
     }
 
@@ -329,7 +285,8 @@ impl SymmetricHashJoin {
         budget_bytes: &mut usize,
         step: &mut StepContext<'_>,
     ) -> Outcome<bool> {
-        if let Some(prefix) = self.key_prefix(probe.side.other(), probe.side, &probe.change.row) {
+        let probed = self.rows_of(probe.side.other());
+        if let Some(prefix) = probed.key_prefix(probe.side, &probe.change.row) {
             let mut cursor = match probe.resume_key.take() {
                 Some(key) => PrefixCursor::starting_at(&prefix, key),
                 None => PrefixCursor::new(&prefix),
@@ -339,17 +296,16 @@ impl SymmetricHashJoin {
                     probe.resume_key = Some(cursor.next);
                     return Ok(false);
                 }
-                let entries = step.state.page(&mut cursor)?;
-                let mut page: Vec<StoredRow> = entries
-                    .into_iter()
-                    .map(|(key, entry)| StoredRow::decode(&prefix, key, entry))
-                    .collect::<Outcome<_>>()?;
+                let mut page = Vec::new();
+                for (key, entry) in step.state.page(&mut cursor)? {
+                    probed.decode(prefix.len(), &key, &entry, &mut page)?;
+                }
                 *budget_bytes = budget_bytes.saturating_sub(self.cost_bytes(probe, &page));
                 let whole_page = 0..page.len();
                 self.emit_matches(std::slice::from_mut(probe), &[whole_page], &mut page, step)?;
             }
         }
-        self.complete_probe(probe, step)?;
+        self.complete_probes(probe.side, std::slice::from_ref(probe), step)?;
         Ok(true)
     }
 
@@ -374,7 +330,7 @@ impl SymmetricHashJoin {
         let are_matches = match &self.condition {
             Some(condition) if !pairs.is_empty() => {
                 let weight = |(probe_index, stored_index): (usize, usize)| {
-                    probes[probe_index].change.weight.saturating_mul(stored[stored_index].entry.count)
+                    probes[probe_index].change.weight.saturating_mul(stored[stored_index].count)
                 };
                 let weights = LazyCell::new(|| candidates().map(weight).collect::<Vec<i64>>());
                 condition.holds(
@@ -392,7 +348,7 @@ impl SymmetricHashJoin {
             }
             let probe = &mut probes[probe_index];
             let matched = &mut stored[stored_index];
-            let multiplicity = matched.entry.count;
+            let multiplicity = matched.count;
             probe.degree += multiplicity;
             if self.plan.kind.needs_degree(probe.side.other()) {
                 self.add_to_degree(probe.side.other(), matched, probe.change.weight, step)?;
@@ -413,33 +369,29 @@ impl SymmetricHashJoin {
         weight: i64,
         step: &mut StepContext<'_>,
     ) -> Outcome {
-        let StoredRow { key, entry, row } = stored;
-        let old_degree = entry.values.first().and_then(Value::as_bigint).ok_or_else(corrupt)?;
-        let new_degree = old_degree + weight;
-        if (old_degree > 0) != (new_degree > 0) {
-            step.output.extend(self.unpaired_output(side, row, -entry.count, old_degree));
-            step.output.extend(self.unpaired_output(side, row, entry.count, new_degree));
+        let old_degree = stored.degree;
+        stored.degree += weight;
+        if (old_degree > 0) != (stored.degree > 0) {
+            step.output.extend(self.unpaired_output(side, &stored.row, -stored.count, old_degree));
+            step.output.extend(self.unpaired_output(side, &stored.row, stored.count, stored.degree));
         }
-        entry.values[0] = Value::Bigint(new_degree);
-        step.state.put(key, entry.clone())
+        self.rows_of(side).store_degree(stored, &mut step.state)
     }
 
-    /// Applies a change that has seen all its matches to the state of its own side, and emits its unpaired
-    /// output. A row whose multiplicity reaches zero is deleted.
-    fn complete_probe(&self, probe: &PendingProbe, step: &mut StepContext<'_>) -> Outcome {
-        let side = probe.side;
-        let Change { row, weight } = &probe.change;
-        if let Some(mut key) = self.key_prefix(side, side, row) {
-            encoding::write_all(row.iter(), &mut key);
-            let values = if self.plan.kind.needs_degree(side) {
-                vec![Value::Bigint(probe.degree)]
-            } else {
-                Vec::new()
-            };
-            let needed_until = needed_until(self.plan.deadlines[side.index()], row);
-            step.state.add(&key, StateEntry { count: *weight, needed_until, values })?;
+    /// Applies changes that have seen all their matches to the state of their own side, and emits their unpaired
+    /// output.
+    fn complete_probes(&self, side: Side, probes: &[PendingProbe], step: &mut StepContext<'_>) -> Outcome {
+        let own = self.rows_of(side);
+        let keys: Vec<Option<Vec<u8>>> =
+            probes.iter().map(|probe| own.entry_key(&probe.change.row)).collect();
+        step.state.prefetch(keys.iter().flatten())?;
+        for (probe, key) in probes.iter().zip(keys) {
+            let Change { row, weight } = &probe.change;
+            if let Some(key) = key {
+                own.add(&key, RowUpdate { row, weight: *weight, degree: probe.degree }, &mut step.state)?;
+            }
+            step.output.extend(self.unpaired_output(side, row, *weight, probe.degree));
         }
-        step.output.extend(self.unpaired_output(side, row, *weight, probe.degree));
         Ok(())
     }
 
@@ -450,7 +402,7 @@ impl SymmetricHashJoin {
         }
         let has_match = degree > 0;
         let columns = row.iter().cloned();
-        let null_padding = std::iter::repeat_n(Value::Null, self.widths[side.other().index()]);
+        let null_padding = std::iter::repeat_n(Value::Null, self.rows_of(side.other()).width);
         let row: Row = match (self.plan.kind, has_match) {
             (JoinKind::Mark, _) => columns.chain([Value::Boolean(has_match)]).collect(),
             (JoinKind::Semi, true) | (JoinKind::Anti, false) => columns.collect(),
@@ -463,29 +415,11 @@ impl SymmetricHashJoin {
         Some(Change { row, weight })
     }
 
-    /// Returns the state key prefix of the rows of `stored_side` that have the join key of `row`, which is a
-    /// row of `row_side`. Returns `None` if the join key has a NULL that matches nothing.
-    fn key_prefix(&self, stored_side: Side, row_side: Side, row: &[Value]) -> Option<Vec<u8>> {
-        let mut prefix = Vec::with_capacity(16 * row.len());
-        prefix.push(match stored_side {
-            Side::Left => LEFT_ROWS,
-            Side::Right => RIGHT_ROWS,
-        });
-        for key in &self.plan.keys {
-            let value = &row[key.columns[row_side.index()]];
-            if value.is_null() && !key.matches_null {
-                return None;
-            }
-            encoding::write(value, &mut prefix);
-        }
-        Some(prefix)
-    }
-
     /// Estimates the memory for the pairs of a probe with these rows, and for its unpaired output.
     fn cost_bytes(&self, probe: &PendingProbe, stored: &[StoredRow]) -> usize {
-        let other_width = self.widths[probe.side.other().index()];
+        let other_width = self.rows_of(probe.side.other()).width;
         let pair_bytes = memory_bytes(&probe.change.row) + size_of::<Value>() * other_width;
-        pair_bytes + stored.iter().map(|row| row.key.len() + pair_bytes).sum::<usize>()
+        pair_bytes + stored.iter().map(|row| row.size_bytes + pair_bytes).sum::<usize>()
     }
 
     /// Removes output changes that cancel out, and requests a timer call if there is a backlog.

@@ -1,7 +1,7 @@
 //! The operators of views. Each instance runs in one task.
 //!
 //! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` (with `row_expression`) computes
-//! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `watermark` (with `partition_watermarks`), `time` (with `time_queue`), `time_filter`, `join`, `temporal_join`, `aggregate`,
+//! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `watermark` (with `partition_watermarks`), `time` (with `time_queue`), `time_filter`, `join` (with `join_rows`), `temporal_join`, `aggregate`,
 //! `final_aggregate` and `sessions` (with `accumulator`, `decimal_sum` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`).
 //! `held_output` delays the output of groups, and `failures` counts failed expressions. This file registers them, and `check` validates those of a new plan.
 
@@ -18,6 +18,7 @@ mod held_output;
 mod host;
 mod interface;
 mod join;
+mod join_rows;
 mod latest;
 mod over;
 mod partition_watermarks;
@@ -28,6 +29,7 @@ mod small_top_n;
 mod sorted;
 mod state;
 mod stateless;
+mod sweeper;
 mod temporal_join;
 mod time;
 mod time_filter;
@@ -38,6 +40,7 @@ mod watermark;
 use std::sync::Arc;
 
 use datafusion::common::{Result, internal_err};
+use tidemill_sql_ksql::engine::Problems;
 
 pub(crate) use changes::Change;
 pub(crate) use changes::{grouped, sums};
@@ -68,6 +71,8 @@ fn factory<O: interface::Operator + Clone + Sync + 'static>(operator: O) -> Oper
 pub(crate) struct WholeTopic {
     pub(crate) name: Arc<str>,
     pub(crate) partitions: i32,
+    /// Receives the problems of its records.
+    pub(crate) problems: Problems,
 }
 
 /// Compiles a node that is neither a scan nor an exchange. `scanned` is given if its input is the scan of a whole topic.
@@ -102,8 +107,9 @@ pub(crate) fn compile(
         Operator::TimeFilter(filter) => factory(time_filter::TimeFilter::new(filter, functions)?),
         &Operator::Finalize { deadline } => factory(time::Finalize::new(deadline)),
         &Operator::Latest { key_count } => {
-            let has_several_partitions = scanned.is_some_and(|topic| topic.partitions > 1);
-            factory(latest::Latest::new(key_count, has_several_partitions || plan.keeps_tombstones(node)))
+            let has_several_partitions = scanned.as_ref().is_some_and(|topic| topic.partitions > 1);
+            let keeps_tombstones = has_several_partitions || plan.keeps_tombstones(node);
+            factory(latest::Latest::new(key_count, keeps_tombstones, scanned.map(|topic| topic.problems)))
         }
         Operator::Values { rows } => factory(stateless::Values::new(rows, &compiler)?),
         Operator::Filter { condition } => {

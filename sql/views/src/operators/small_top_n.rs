@@ -104,7 +104,9 @@ impl SmallTopN {
 
 impl Operator for SmallTopN {
     fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
-        for (key, changes) in grouped(changes, ROWS, &self.ordering.partition) {
+        let partitions = grouped(changes, ROWS, &self.ordering.partition);
+        step.state.prefetch(partitions.iter().map(|(key, _)| key))?;
+        for (key, changes) in partitions {
             let StateEntry { count, values: stored, .. } = load(&key, &mut step.state)?;
             let Some(values) = self.inserted(&stored, &changes) else { continue };
             self.held.replace(&key, || ranked(&stored), ranked(&values), step);

@@ -8,11 +8,12 @@
 //! Each operator documents its keys, and the meaning of `count` and `values` in their [`StateEntry`].
 
 use std::collections::BTreeMap;
+use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 use tidemill_sql_core::value::{Value, memory_bytes};
 use tidemill_streams::serde::{Presence, Serde, SerdeError};
-use tidemill_streams::{KeyValueStore, ProcessError};
+use tidemill_streams::{KeyValueScanner, KeyValueStore, ProcessError};
 
 use super::interface::Outcome;
 use crate::encoding::{self, Reader};
@@ -105,13 +106,50 @@ pub(super) struct OperatorState<'a> {
     pub(super) writes: usize,
 }
 
-/// A position in the entries whose keys have a prefix. The byte after the prefix is never 0xFF.
+/// Reads ranges of the state in ascending order.
+pub(super) enum StateScanner<'a> {
+    Streams(KeyValueScanner<'a, StateEntry>),
+    Memory(&'a BTreeMap<Bytes, StateEntry>),
+}
+
+impl StateScanner<'_> {
+    /// Calls `visit` with each entry with `min <= key < end`, until it returns false.
+    pub(super) fn scan(
+        &mut self,
+        min: &[u8],
+        end: &[u8],
+        mut visit: impl FnMut(&[u8], StateEntry) -> Outcome<bool>,
+    ) -> Outcome {
+        let mut outcome = Ok(true);
+        let mut visit = |key: &[u8], entry: StateEntry| {
+            outcome = visit(key, entry);
+            if matches!(outcome, Ok(true)) { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        };
+        match self {
+            Self::Streams(scanner) => scanner.scan(min, end, visit)?,
+            Self::Memory(entries) => {
+                let later = entries.range::<[u8], _>((Bound::Included(min), Bound::Unbounded));
+                let _ = later
+                    .take_while(|(key, _)| key[..] < *end)
+                    .try_for_each(|(key, entry)| visit(key, entry.clone()));
+            }
+        }
+        outcome.map(drop)
+    }
+}
+
+/// Returns the lowest key after all that have a prefix. The byte after a prefix is never 0xFF.
+pub(super) fn end_of(prefix: &[u8]) -> Vec<u8> {
+    [prefix, &[0xFF]].concat()
+}
+
+/// A position in the entries whose keys have a prefix.
 #[derive(Debug, Clone)]
 pub(super) struct PrefixCursor {
     /// The lowest key that was not returned yet.
     pub(super) next: Bytes,
-    /// The upper bound of the scan: the prefix, followed by 0xFF.
-    last: Bytes,
+    /// The exclusive upper bound of the scan.
+    end: Bytes,
     /// Pages start small, because most scans need few entries.
     page_entries: usize,
     pub(super) is_done: bool,
@@ -123,12 +161,12 @@ impl PrefixCursor {
     }
 
     pub(super) fn starting_at(prefix: &[u8], next: Bytes) -> Self {
-        Self { next, last: [prefix, &[0xFF]].concat().into(), page_entries: 4, is_done: false }
+        Self { next, end: end_of(prefix).into(), page_entries: 4, is_done: false }
     }
 
     /// Returns a cursor over the keys from `next` to `last`, inclusive.
-    pub(super) fn between(next: Bytes, last: Bytes) -> Self {
-        Self { last, ..Self::starting_at(&[], next) }
+    pub(super) fn between(next: Bytes, last: &[u8]) -> Self {
+        Self { end: [last, &[0]].concat().into(), ..Self::starting_at(&[], next) }
     }
 }
 
@@ -137,20 +175,31 @@ impl<'a> OperatorState<'a> {
         self.store.as_mut().expect("only stateful operators use their state")
     }
 
-    pub(super) fn get(&mut self, key: &[u8]) -> Outcome<Option<StateEntry>> {
+    /// Loads the entries of these keys together, which is cheaper than reading each when it is needed.
+    pub(super) fn prefetch<'k>(&mut self, keys: impl IntoIterator<Item = &'k Vec<u8>>) -> Outcome {
+        if let Store::Streams(store) = self.store() {
+            store.prefetch(keys.into_iter().map(Vec::as_slice))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn peek(&mut self, key: &[u8]) -> Outcome<Option<&StateEntry>> {
         Ok(match self.store() {
-            Store::Streams(store) => store.get(&Bytes::copy_from_slice(key))?,
-            Store::Memory(entries) => entries.get(key).cloned(),
+            Store::Streams(store) => store.get_serialized(key)?,
+            Store::Memory(entries) => entries.get(key),
         })
+    }
+
+    pub(super) fn get(&mut self, key: &[u8]) -> Outcome<Option<StateEntry>> {
+        Ok(self.peek(key)?.cloned())
     }
 
     pub(super) fn put(&mut self, key: &[u8], entry: StateEntry) -> Outcome {
         let now_ms = self.now_ms;
         self.writes += 1;
-        let key = Bytes::copy_from_slice(key);
         match self.store() {
-            Store::Streams(store) => store.put(&key, entry, now_ms)?,
-            Store::Memory(entries) => drop(entries.insert(key, entry)),
+            Store::Streams(store) => drop(store.replace_serialized(key, Some(entry), now_ms)?),
+            Store::Memory(entries) => drop(entries.insert(Bytes::copy_from_slice(key), entry)),
         }
         Ok(())
     }
@@ -159,7 +208,7 @@ impl<'a> OperatorState<'a> {
     pub(super) fn take(&mut self, key: &[u8]) -> Outcome<Option<StateEntry>> {
         let now_ms = self.now_ms;
         Ok(match self.store() {
-            Store::Streams(store) => store.delete(&Bytes::copy_from_slice(key), now_ms)?,
+            Store::Streams(store) => store.replace_serialized(key, None, now_ms)?,
             Store::Memory(entries) => entries.remove(key),
         })
     }
@@ -191,7 +240,7 @@ impl<'a> OperatorState<'a> {
                 cursor.next = key;
                 cursor.is_done = false;
             } else {
-                bytes += key.len();
+                bytes += key.len() + memory_bytes(&entry.values);
                 page.push((key, entry));
             }
             Ok(cursor.is_done)
@@ -206,24 +255,15 @@ impl<'a> OperatorState<'a> {
         cursor: PrefixCursor,
         mut visit: impl FnMut(Bytes, StateEntry) -> Outcome<bool>,
     ) -> Outcome {
-        let PrefixCursor { next, last, .. } = cursor;
+        let PrefixCursor { next, end, .. } = cursor;
+        self.scanner(&end).scan(&next, &end, |key, entry| visit(Bytes::copy_from_slice(key), entry))
+    }
+
+    /// Returns a reader of ranges that are all before `end`.
+    pub(super) fn scanner(&mut self, end: &[u8]) -> StateScanner<'_> {
         match self.store() {
-            Store::Streams(store) => {
-                for found in store.range(&next, &last)? {
-                    let found = found?;
-                    if !visit(found.key, found.value)? {
-                        break;
-                    }
-                }
-            }
-            Store::Memory(entries) => {
-                for (key, entry) in entries.range(next..).take_while(|(key, _)| **key <= last) {
-                    if !visit(key.clone(), entry.clone())? {
-                        break;
-                    }
-                }
-            }
+            Store::Streams(store) => StateScanner::Streams(store.scanner(end)),
+            Store::Memory(entries) => StateScanner::Memory(entries),
         }
-        Ok(())
     }
 }

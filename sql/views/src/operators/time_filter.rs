@@ -119,7 +119,7 @@ impl TimeFilter {
     fn continue_move(&mut self, step: &mut StepContext<'_>) -> Outcome {
         let Some(FrontierMove { target, cursor }) = self.moving.take() else { return Ok(()) };
         let sign = if (target > self.frontier) == self.plan.keeps_greater { -1 } else { 1 };
-        let mut pages = PrefixCursor::between(cursor, (&target).max(&self.frontier).clone());
+        let mut pages = PrefixCursor::between(cursor, (&target).max(&self.frontier));
         let mut bytes = 0;
         while !pages.is_done && bytes < MOVED_BYTES {
             for (key, entry) in step.state.page(&mut pages)? {

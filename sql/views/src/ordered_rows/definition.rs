@@ -54,6 +54,16 @@ impl View {
         all
     }
 
+    /// Returns the first column of the key and of each index, by which a read can seek.
+    pub fn leading_columns(&self) -> Vec<Arc<str>> {
+        if self.plan.execution.is_partitioned() {
+            return Vec::new();
+        }
+        let indexed = self.indexed_columns();
+        let first_columns = self.plan.key.iter().chain(&indexed).filter_map(|columns| columns.first());
+        first_columns.map(|column| Arc::clone(&self.plan.fields[*column].name)).collect()
+    }
+
     /// Returns the query of a view with other indexes. It omits those that the view cannot have.
     pub fn with_indexes(mut query: PersistentQuery, indexes: &[ViewIndex]) -> PersistentQuery {
         let Some(view) = Self::of(&query.plan) else { return query };

@@ -142,6 +142,8 @@ impl SeekCursor {
                 self.returned += 1;
                 self.last = Some(row.value.clone());
                 return Ok(Some(row));
+            } else if self.seek.returns_examined_rows {
+                return Ok(Some(row));
             }
         }
         Ok(None)

@@ -26,6 +26,8 @@ struct EncodedSeek {
     /// The sorted, disjoint ranges of the encoded values of each column.
     ranges: BTreeMap<Arc<str>, Vec<ByteRange>>,
     first: Option<FirstRows>,
+    #[serde(default)]
+    returns_examined_rows: bool,
 }
 
 fn encoded_value(value: &Value) -> Vec<u8> {
@@ -91,8 +93,12 @@ pub fn seek_text(seek: &RowSeek) -> String {
         let known = ranges.entry(Arc::clone(&condition.column)).or_insert_with(|| vec![not_null_range()]);
         *known = intersection(known, &disjoint(condition.ranges.iter().map(byte_range).collect()));
     }
-    serde_json::to_string(&EncodedSeek { ranges, first: seek.first.clone() })
-        .expect("numbers and strings can be serialized")
+    serde_json::to_string(&EncodedSeek {
+        ranges,
+        first: seek.first.clone(),
+        returns_examined_rows: seek.returns_examined_rows,
+    })
+    .expect("numbers and strings can be serialized")
 }
 
 /// A seek in one view.
@@ -101,6 +107,7 @@ pub(super) struct Seek {
     ranges: BTreeMap<usize, Vec<ByteRange>>,
     /// With the position of its column.
     pub(super) first: Option<(usize, FirstRows)>,
+    pub(super) returns_examined_rows: bool,
 }
 
 /// How a seek reads the key or one index.
@@ -122,13 +129,17 @@ pub(super) struct PathQuality {
 impl Seek {
     /// Returns `None` for a text that is not that of a seek in these columns.
     pub(super) fn read(text: &str, fields: &[Field]) -> Option<Self> {
-        let EncodedSeek { ranges, first } = serde_json::from_str(text).ok()?;
+        let EncodedSeek { ranges, first, returns_examined_rows } = serde_json::from_str(text).ok()?;
         let position = |name: &str| fields.iter().position(|field| *field.name == *name);
         let ranges = ranges
             .into_iter()
             .map(|(name, ranges)| Some((position(&name)?, ranges)))
             .collect::<Option<_>>()?;
-        Some(Self { ranges, first: first.and_then(|first| Some((position(&first.column)?, first))) })
+        Some(Self {
+            ranges,
+            first: first.and_then(|first| Some((position(&first.column)?, first))),
+            returns_examined_rows,
+        })
     }
 
     pub(super) fn matches(&self, row: &[Value]) -> bool {
@@ -206,7 +217,11 @@ mod tests {
             count: 1,
         });
         let fields = ["A", "B"].map(|name| Field { name: name.into(), kind: SqlType::Integer });
-        Seek::read(&seek_text(&RowSeek { conditions: conditions.collect(), first }), &fields).unwrap()
+        Seek::read(
+            &seek_text(&RowSeek { conditions: conditions.collect(), first, ..RowSeek::default() }),
+            &fields,
+        )
+        .unwrap()
     }
 
     fn covers(path: &AccessPath, values: [i32; 2]) -> bool {

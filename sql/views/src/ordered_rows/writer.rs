@@ -113,6 +113,15 @@ impl OrderedWriter {
         Self { wanted, states: None }
     }
 
+    /// Loads the rows with these encoded keys together.
+    pub(crate) fn prefetch<'k>(
+        store: &mut Store,
+        keys: impl Iterator<Item = &'k [u8]>,
+    ) -> Result<(), ProcessError> {
+        let keys: Vec<Vec<u8>> = keys.map(|key| [&[ROWS], key].concat()).collect();
+        Ok(store.prefetch(keys.iter().map(Vec::as_slice))?)
+    }
+
     pub(crate) fn get(store: &mut Store, key: &[Value]) -> Result<Option<Row>, ProcessError> {
         Ok(store.get(&row_key(key))?)
     }

@@ -24,7 +24,7 @@ const MAX_SMALL_TOP: u64 = 16;
 pub(super) struct Graph<'a> {
     pub(super) functions: &'a Functions,
     partitions: i32,
-    execution: Execution,
+    pub(super) execution: Execution,
     emits_final: bool,
     nodes: Vec<Node>,
     properties: Vec<Properties>,

@@ -67,7 +67,13 @@ pub(super) fn join(
     right.node = graph.partition_by(right.node, &right.keys);
 
     let keys = join_keys(&left, &right, &matches_null);
-    let join = Join { kind, keys, condition, deadlines: [left.deadline(), right.deadline()] };
+    let join = Join {
+        kind,
+        keys,
+        condition,
+        deadlines: [left.deadline(), right.deadline()],
+        row_keys: [left.row_key(graph), right.row_key(graph)],
+    };
     let fields = output_fields(graph, kind, &left, &right);
     let nodes = vec![left.node, right.node];
     let joined = if inputs.iter().any(|input| graph.properties(*input).has_read_progress) {
@@ -138,6 +144,18 @@ impl JoinInput {
             .collect();
         self.keys = (0..self.keys.len()).collect();
         Ok(())
+    }
+
+    /// Returns the fewest columns that identify a row together with the join key. A partitioned plan has none, so that
+    /// earlier servers can run it.
+    fn row_key(&self, graph: &Graph<'_>) -> Option<Vec<usize>> {
+        if graph.execution.is_partitioned() {
+            return None;
+        }
+        let without_join_key = |key: &BTreeSet<usize>| {
+            Vec::from_iter(key.iter().copied().filter(|column| !self.keys.contains(column)))
+        };
+        graph.properties(self.node).keys.iter().map(without_join_key).min_by_key(Vec::len)
     }
 
     /// Returns the deadline of the stored rows. Each time bound is sufficient, so the first is used.

@@ -12,8 +12,12 @@ use crate::operators::{Change, Message, StateEntry, corrupt};
 
 /// The store of the next number.
 pub(super) const NUMBERS: &str = "row-numbers";
+/// The name of that store if the other stores are embedded in it.
+pub(super) const ALL_STATE: &str = "state";
 
-pub(super) struct AppendProcessor;
+pub(super) struct AppendProcessor {
+    pub(super) store: &'static str,
+}
 
 impl Processor<(), Message, Key, Option<Row>> for AppendProcessor {
     fn process(
@@ -24,7 +28,8 @@ impl Processor<(), Message, Key, Option<Row>> for AppendProcessor {
         let Message::Changes(changes) = record.value else { return Ok(()) };
         let key = Bytes::from_static(&[1]);
         let now_ms = context.current_system_time_ms();
-        let mut next = context.key_value_store::<Bytes, StateEntry>(NUMBERS)?.get(&key)?.unwrap_or_default();
+        let mut next =
+            context.key_value_store::<Bytes, StateEntry>(self.store)?.get(&key)?.unwrap_or_default();
         let partition = context.task_id().partition;
         let mut id = format!("{partition}-");
         let prefix_length = id.len();
@@ -36,6 +41,6 @@ impl Processor<(), Message, Key, Option<Row>> for AppendProcessor {
                 next.count += 1;
             }
         }
-        Ok(context.key_value_store::<Bytes, StateEntry>(NUMBERS)?.put(&key, next, now_ms)?)
+        Ok(context.key_value_store::<Bytes, StateEntry>(self.store)?.put(&key, next, now_ms)?)
     }
 }

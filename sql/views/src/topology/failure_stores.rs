@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::{appends, result, store_name};
+use super::{result_state_store, store_name};
 use crate::plan::{NodeId, Operator, ViewPlan};
 
 /// Returns whether an operator evaluates expressions or aggregates.
@@ -54,7 +54,7 @@ fn stages(plan: &ViewPlan) -> Vec<NodeId> {
 /// Returns the store for each node, if its stage has one.
 pub(super) fn failure_stores(plan: &ViewPlan) -> Vec<Option<Arc<str>>> {
     let stages = stages(plan);
-    let of_result = if plan.only_appends() { appends::NUMBERS } else { result::DUPLICATES };
+    let of_result = result_state_store(plan);
     let store = |stage: &NodeId| {
         let owner = (0..stages.len())
             .find(|id| stages[*id] == *stage && has_shareable_store(&plan.nodes[*id].operator));

@@ -3,6 +3,16 @@
 //! ```text
 //! topic -> scan -> operators -> exchange (repartition topic) -> operators -> result (store of rows) or appends -> topic
 //! ```
+//!
+//! Each stateful operator has a store. If the view has one changelog, they are embedded in the store of its result, whose own
+//! keys start with other bytes:
+//!
+//! ```text
+//! store             key prefix
+//! of an operator    0x10 | node id
+//! of duplicates     0x11
+//! of a source       0x12 | name of the store
+//! ```
 
 mod appends;
 mod batch;
@@ -17,7 +27,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use datafusion::error::DataFusionError;
 use tidemill_sql_core::row_encoding::RowSerde;
-use tidemill_sql_core::value::Row;
+use tidemill_sql_core::value::{Row, Value};
 use tidemill_sql_ksql::engine::{
     Flow, Key, KeySerde, Lowering, LoweringError, MaterializedTable, Problems, STORE, TallyKind,
 };
@@ -32,8 +42,8 @@ use crate::operators::{
     WholeTopic,
 };
 use crate::ordered_rows::{OrderedReader, OrderedWriter};
-use crate::plan::{NodeId, Operator};
-use crate::{Functions, View};
+use crate::plan::{NodeId, Operator, ViewPlan};
+use crate::{Functions, View, encoding};
 
 type Messages = KStream<(), Message>;
 
@@ -48,9 +58,26 @@ fn reporter(problems: &Problems) -> Reporter {
     })
 }
 
+const NODE_STORE_PREFIX: &str = "node-";
+
 /// Returns the name of a node's store, and of its repartition topic.
 fn store_name(id: NodeId) -> Arc<str> {
-    format!("node-{id}").into()
+    format!("{NODE_STORE_PREFIX}{id}").into()
+}
+
+/// Returns the first bytes of the keys of an embedded store, as in the table above.
+fn key_prefix(store: &str) -> Vec<u8> {
+    let mut prefix = Vec::new();
+    if let Some(id) = store.strip_prefix(NODE_STORE_PREFIX).and_then(|id| id.parse().ok()) {
+        prefix.push(0x10);
+        encoding::write_integer(id, &mut prefix);
+    } else if store == result::DUPLICATES {
+        prefix.push(0x11);
+    } else {
+        prefix.push(0x12);
+        encoding::write(&Value::text(store), &mut prefix);
+    }
+    prefix
 }
 
 fn rejected(error: DataFusionError) -> LoweringError {
@@ -62,7 +89,11 @@ fn whole_topic(lowering: &Lowering, view: &View, id: NodeId) -> Option<WholeTopi
     let Operator::Scan(scan) = &view.plan.nodes[id].operator else { return None };
     let name = Arc::clone(&view.sources[&scan.source].topic.name);
     let partitions = lowering.problems.partitioned_topic(&name).map_or(1, |topic| topic.partitions);
-    (!view.plan.execution.is_partitioned()).then_some(WholeTopic { name, partitions })
+    (!view.plan.execution.is_partitioned()).then(|| WholeTopic {
+        name,
+        partitions,
+        problems: lowering.problems.clone(),
+    })
 }
 
 /// Adds a view to the topology, and returns the upserts of its rows.
@@ -134,13 +165,39 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
         });
     }
     let root = outputs.last().ok_or(LoweringError::InvalidPlan("a view needs an operator"))?;
-    if plan.only_appends() {
-        add_store(appends::NUMBERS);
-        return Ok(Flow::Stream(root.process(|| appends::AppendProcessor, &[appends::NUMBERS])));
+    add_store(result_state_store(plan));
+    let (upserts, host) = if plan.only_appends() {
+        let store = result_state_store(plan);
+        (root.process(move || appends::AppendProcessor { store }, &[store]), store)
+    } else {
+        (stored_result(lowering, step, view, root)?, STORE)
+    };
+    if plan.has_one_changelog() {
+        builder.embed_stores(host, key_prefix);
     }
+    Ok(Flow::Stream(upserts))
+}
+
+/// Returns the store of [`StateEntry`](operators::StateEntry) values that the last step of a view has.
+fn result_state_store(plan: &ViewPlan) -> &'static str {
+    match plan.only_appends() {
+        true if plan.has_one_changelog() => appends::ALL_STATE,
+        true => appends::NUMBERS,
+        false => result::DUPLICATES,
+    }
+}
+
+/// Adds the store of a view's rows, and the step that writes it.
+fn stored_result(
+    lowering: &Lowering,
+    step: &Node,
+    view: &View,
+    root: &Messages,
+) -> Result<KStream<Key, Option<Row>>, LoweringError> {
+    let builder = &lowering.builder;
+    let plan = &view.plan;
     let keys = KeySerde::new(&step.schema, &step.key_format)?;
     let key = plan.key.clone();
-    add_store(result::DUPLICATES);
     let ordered = (!plan.execution.is_partitioned()).then(|| OrderedWriter::new(view.indexed_columns()));
     if ordered.is_some() {
         builder.add_state_store(StoreBuilder::<Bytes, Row>::key_value(STORE, bytes(), RowSerde));
@@ -149,8 +206,8 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
         builder.add_state_store(StoreBuilder::<Key, Row>::key_value(STORE, keys.clone(), RowSerde));
         lowering.keep(MaterializedTable::of_rows(keys));
     }
-    Ok(Flow::Stream(root.process(
+    Ok(root.process(
         move || result::UpsertProcessor::new(key.clone(), ordered.clone()),
         &[STORE, result::DUPLICATES],
-    )))
+    ))
 }

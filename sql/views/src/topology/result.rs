@@ -222,6 +222,10 @@ impl Processor<(), Message, Key, Option<Row>> for UpsertProcessor {
                 .try_for_each(|sum| self.apply_copies(sum.row, sum.weight, context));
         };
         let groups = grouped(&changes, &[1], columns);
+        if self.ordered.is_some() && !columns.is_empty() {
+            let keys = groups.iter().map(|(key, _)| &key[1..]);
+            OrderedWriter::prefetch(context.key_value_store(STORE)?, keys)?;
+        }
         groups.into_iter().try_for_each(|(key, changes)| self.apply_to_key(&key.into(), &changes, context))
     }
 

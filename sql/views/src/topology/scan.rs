@@ -6,14 +6,16 @@ use tidemill_sql_core::schema::{Needed, SqlType, extended};
 use tidemill_sql_core::value::{Rounding, Row, Value, nulls};
 use tidemill_sql_ksql::ast::SourceKind;
 use tidemill_sql_ksql::catalog::Source;
-use tidemill_sql_ksql::engine::{Key, Lowering, LoweringError, RecordTime, put_behind_value, read_source};
+use tidemill_sql_ksql::engine::{
+    Key, Lowering, LoweringError, ReadOptions, RecordTime, put_behind_value, read_source,
+};
 use tidemill_streams::{ProcessError, Processor, Record};
 
 use super::Messages;
 use super::batch::{ChangeBatch, Context};
 use crate::View;
 use crate::operators::{Change, Message};
-use crate::plan::Scan;
+use crate::plan::{Scan, UPSERT_COLUMNS};
 
 pub(super) fn lower(
     lowering: &Lowering,
@@ -45,7 +47,12 @@ pub(super) fn lower(
         .ok_or(LoweringError::InvalidPlan("a source lacks a column"))?;
     let batcher = ScanProcessor { source: Arc::clone(source), columns, batch, record_count: 0 };
     let record_time = if source.kind == SourceKind::Table { RecordTime::Kafka } else { RecordTime::Event };
-    let records = read_source(lowering, source, &needed, record_time, view.spread_warning())?;
+    let options = ReadOptions {
+        record_time,
+        spread_warning: view.spread_warning(),
+        reader_keeps_rows: view.plan.has_one_changelog(),
+    };
+    let records = read_source(lowering, source, &needed, options)?;
     Ok(records.process_in_batches(move || batcher.clone(), &[]))
 }
 
@@ -86,6 +93,11 @@ impl Processor<Key, Option<Row>, (), Message> for ScanProcessor {
     ) -> Result<(), ProcessError> {
         let is_table = self.source.kind == SourceKind::Table;
         self.record_count += 1;
+        if is_table && record.key.is_null() && record.value.is_none() {
+            // A `TRUNCATE`.
+            self.batch.push(Change { row: nulls(self.columns.len() + UPSERT_COLUMNS.len()), weight: 1 });
+            return Ok(());
+        }
         let upsert = [
             Value::Boolean(record.value.is_some()),
             Value::Integer(context.input_partition()),

@@ -3,6 +3,8 @@
 //! An unchanged TOASTed column takes its value from the stored row. TRUNCATE emits a tombstone for each
 //! stored row, and is applied only if the topic has one partition. An unreadable record does not change the
 //! stored row, unless it is a delete.
+//!
+//! If the reader of the table keeps the rows, the store has only the unreadable ones.
 
 use std::sync::Arc;
 
@@ -34,10 +36,11 @@ pub(crate) fn read(
     records: &KStream<Key, Read>,
     extension: RowExtender,
     keys: KeySerde,
+    stores_rows: bool,
 ) -> Stream {
     let store = TableStore::add(builder, &extension.source, &extension.problems);
     let name = store.name.clone();
-    let rows = LastRows { store, keys: keys.clone(), problems: extension.problems.clone() };
+    let rows = LastRows { store, keys: keys.clone(), problems: extension.problems.clone(), stores_rows };
     let events = records.process_values(move || ChangeClassifier(extension.clone()), &[]);
     events.process_values(move || rows.clone(), &[&name]).key_serde(keys)
 }
@@ -81,9 +84,38 @@ struct LastRows {
     store: TableStore,
     keys: KeySerde,
     problems: Problems,
+    stores_rows: bool,
 }
 
 impl LastRows {
+    fn truncate(&mut self, time: i64, context: &mut Context<'_, '_>) -> Result<(), ProcessError> {
+        if !self.stores_rows {
+            context.forward(Record::new(Key::NULL, None, time));
+        }
+        self.store.clear(context, |key, _, context| {
+            let key: Key = self.keys.deserialize(Some(key)).map_err(ProcessError::user)?;
+            context.forward(Record::new(key, None, time));
+            Ok(())
+        })
+    }
+
+    /// Restores the unchanged columns of a row, and stores it.
+    fn store_row(
+        &self,
+        record: &mut Record<Key, Option<Row>>,
+        context: &mut Context<'_, '_>,
+    ) -> Result<(), ProcessError> {
+        let key = self.store_key(&record.key)?;
+        let store = context.key_value_store::<Bytes, Row>(&self.store.name)?;
+        let Some(row) = &mut record.value else {
+            return Ok(store.delete(&key, record.timestamp).map(drop)?);
+        };
+        if row.iter().any(is_unavailable) {
+            fill(row, store.get(&key)?.as_ref(), &self.problems);
+        }
+        Ok(store.put(&key, Arc::clone(row), record.timestamp)?)
+    }
+
     fn store_key(&self, key: &Key) -> Result<Bytes, ProcessError> {
         let mut bytes = Vec::new();
         match key.columns.as_deref() {
@@ -104,34 +136,24 @@ impl Processor<Key, RowChange, Key, Option<Row>> for LastRows {
         mut record: Record<Key, RowChange>,
         context: &mut Context<'_, '_>,
     ) -> Result<(), ProcessError> {
-        let key = self.store_key(&record.key)?;
-        let time = record.timestamp;
-        let mut row = match std::mem::replace(&mut record.value, RowChange::Truncate) {
+        let row = match std::mem::replace(&mut record.value, RowChange::Truncate) {
             RowChange::Row(row) => row,
-            RowChange::Unreadable(reason) => return self.store.withhold(&key, reason, context),
-            RowChange::Truncate => {
-                return self.store.clear(context, |key, _, context| {
-                    let key: Key = self.keys.deserialize(Some(key)).map_err(ProcessError::user)?;
-                    context.forward(Record::new(key, None, time));
-                    Ok(())
-                });
+            RowChange::Unreadable(reason) => {
+                return self.store.withhold(&self.store_key(&record.key)?, reason, context);
             }
+            RowChange::Truncate => return self.truncate(record.timestamp, context),
         };
-        self.store.release(&key, context)?;
+        if self.store.has_unreadable_rows() {
+            self.store.release(&self.store_key(&record.key)?, context)?;
+        }
         if record.key.problem.is_some() {
             return Ok(());
         }
-        let store = context.key_value_store::<Bytes, Row>(&self.store.name)?;
-        match &mut row {
-            Some(row) => {
-                if row.iter().any(is_unavailable) {
-                    fill(row, store.get(&key)?.as_ref(), &self.problems);
-                }
-                store.put(&key, Arc::clone(row), time)?;
-            }
-            None => drop(store.delete(&key, time)?),
+        let mut record = record.with_value(row);
+        if self.stores_rows {
+            self.store_row(&mut record, context)?;
         }
-        context.forward(record.with_value(row));
+        context.forward(record);
         Ok(())
     }
 

@@ -101,9 +101,13 @@ impl TableStore {
         Ok(())
     }
 
+    pub(super) fn has_unreadable_rows(&self) -> bool {
+        self.unreadable_rows > 0
+    }
+
     /// Notes that a readable record has replaced a row.
     pub(super) fn release(&mut self, row: &[u8], context: &mut Context<'_, '_>) -> Result<(), ProcessError> {
-        if self.unreadable_rows == 0 {
+        if !self.has_unreadable_rows() {
             return Ok(());
         }
         let key = Bytes::from([PREFIX, row].concat());
