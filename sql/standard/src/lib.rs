@@ -17,6 +17,8 @@
 //!   and `plain_views` inlines views.
 //! * Sources: `source_table` is the `TableProvider`, `pushdown` passes filters to it, and `reader` is the
 //!   interface that the server implements. `columns` converts rows to and from Arrow.
+//!   `row_seek` describes the rows that a scan of a view needs, `lookup_join` narrows the scans below a join, and `seek_query`
+//!   reads a few rows of a view without DataFusion.
 //! * Functions: `shared` and `ksql_aggregates` evaluate ksqlDB's functions. `bounded` limits the memory of DataFusion's
 //!   own and `released_results` keeps their results, through a `wrapped_function`. `checked_sum` detects overflow.
 //!   `time_windows` (with `window_syntax`) and `user_functions` add more.
@@ -52,6 +54,7 @@ mod intervals;
 mod join_aliases;
 mod ksql_aggregates;
 mod ksql_syntax;
+mod lookup_join;
 mod merged_columns;
 mod pitfalls;
 mod plain_views;
@@ -65,6 +68,7 @@ mod reader;
 mod released_results;
 mod row_program;
 mod row_seek;
+mod seek_query;
 mod set_operations;
 mod shared;
 mod size_check;
@@ -95,6 +99,7 @@ pub use query::{BatchEngine, BatchLimits, BatchResult, Description, ProgramPlann
 pub use reader::{Offsets, Ranges, SourceReader};
 pub use row_program::{Checkpoint, ProgramInput, RowProgram};
 pub use row_seek::{ColumnCondition, FirstRows, RowSeek, ValueRange, is_seekable};
+pub use seek_query::SeekQuery;
 pub use shared::{QueryResources, RowFunction, Template, with_first_failure};
 pub use source_table::{schema as source_schema, source_columns};
 pub use statement::{ParseError, QuerySettings, StandardQuery};

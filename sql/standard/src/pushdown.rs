@@ -15,7 +15,7 @@ use tidemill_sql_core::schema::Column;
 use tidemill_sql_ksql::ast::{ComparisonOperator, Expression, ExpressionKind, Query};
 
 /// The longest `IN` list that is pushed down. For longer ones the table is scanned.
-const MAX_VALUES: usize = 1_000;
+pub(super) const MAX_VALUES: usize = 1_000;
 /// The maximum number of pushed conditions, because the parser of a server that receives the query limits expression size.
 const MAX_BOUNDS: usize = 100;
 
@@ -104,6 +104,11 @@ impl ColumnPredicate {
             }
             _ => None,
         }
+    }
+
+    /// Returns whether the condition lists the values of a column.
+    pub(super) fn lists_values_of(&self, column: &str) -> bool {
+        self.column == column && matches!(self.test, ValueTest::OneOf(_))
     }
 
     /// Merges two lists of values of one column.

@@ -284,6 +284,7 @@ impl QueryStart<'_> {
     async fn started(&self, plan: LogicalPlan) -> Result<SendableRecordBatchStream> {
         let state = self.context.state();
         let optimized = crate::row_seek::with_first_rows(self.budget.optimize(plan, &state)?)?;
+        let optimized = crate::lookup_join::with_lookups(optimized, &state).await?;
         let physical = state.query_planner().create_physical_plan(&optimized, &state).await?;
         execute_stream(physical, state.task_ctx())
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
+use std::sync::Arc;
 
 use tidemill_client::{OffsetSpec, TopicPartition};
 use tidemill_sql_ksql::ast::Query;
@@ -23,6 +24,9 @@ pub trait SourceReader: fmt::Debug + Send + Sync {
     /// # Errors
     /// [`QueryError`] if the source cannot be read.
     fn table_rows(&self, query: &Query, seek: &RowSeek) -> Result<mpsc::Receiver<AnswerRow>, QueryError>;
+
+    /// Returns the columns by which a view in epochs can seek: the first of its key and of each index. It does not block.
+    fn leading_columns(&self, source: &str) -> Vec<Arc<str>>;
 
     /// Returns the rows of a stream in these offset ranges. Partitions without a range are not read.
     ///

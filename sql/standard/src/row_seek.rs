@@ -2,6 +2,7 @@
 //!
 //! It is advice: the view may return other rows too, and DataFusion filters and sorts them again.
 
+use std::cmp::Ordering;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -23,6 +24,8 @@ pub struct RowSeek {
     pub conditions: Vec<ColumnCondition>,
     /// Present only if the query has no other conditions.
     pub first: Option<FirstRows>,
+    /// Whether the view also returns the rows that it has read in vain, so that the reader can limit the work.
+    pub returns_examined_rows: bool,
 }
 
 /// A column is in one of some ranges, and so is not NULL.
@@ -67,7 +70,18 @@ fn stored_value(constant: &Expr, column: &Column) -> Option<Value> {
 }
 
 impl ValueRange {
-    fn of(comparison: Operator, value: Value) -> Option<Self> {
+    pub(crate) fn contains(&self, value: &Value) -> bool {
+        let is_within = |bound: &Bound<Value>, side: Ordering| match bound {
+            Bound::Included(limit) => {
+                value.compare(limit).is_some_and(|order| order.is_eq() || order == side)
+            }
+            Bound::Excluded(limit) => value.compare(limit) == Some(side),
+            Bound::Unbounded => !value.is_null(),
+        };
+        is_within(&self.min, Ordering::Greater) && is_within(&self.max, Ordering::Less)
+    }
+
+    pub(crate) fn of(comparison: Operator, value: Value) -> Option<Self> {
         Some(match comparison {
             Operator::Eq => Self { min: Bound::Included(value.clone()), max: Bound::Included(value) },
             Operator::Gt => Self { min: Bound::Excluded(value), max: Bound::Unbounded },

@@ -1,6 +1,7 @@
 //! Exposes a stream or table to DataFusion as a `TableProvider` that streams record batches.
 
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -15,6 +16,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use futures_util::{TryFutureExt, stream};
+use tidemill_sql_core::Dialect;
 use tidemill_sql_core::exact::row_in_ksqldb;
 use tidemill_sql_core::schema::{Column, ROWOFFSET, SqlType, extended, starred};
 use tidemill_sql_ksql::ast::{Query, SourceKind};
@@ -47,21 +49,30 @@ pub(super) struct SourceTable {
 
 /// Returns the columns that a query sees: those of `*`, and the pseudocolumns that it names.
 pub fn source_columns(source: &Source, query: &StandardQuery) -> Vec<Column> {
+    visible_columns(source, query.settings.dialect, &query.provenance)
+}
+
+/// Returns the columns of `*`, followed by those of the pseudocolumns in `provenance` that the source has.
+pub(super) fn visible_columns(
+    source: &Source,
+    dialect: Dialect,
+    provenance: &BTreeSet<String>,
+) -> Vec<Column> {
     let mut all = extended(&source.schema, source.topic.key.window.is_some());
-    if query.settings.dialect.is_ksqldb() {
+    if dialect.is_ksqldb() {
         all.columns.iter_mut().for_each(|column| column.kind = column.kind.in_ksqldb());
     }
     // Tables do not store the offset of the record that produced a row.
     let provenance =
-        query.provenance.iter().filter(|name| source.kind == SourceKind::Stream || **name != ROWOFFSET);
+        provenance.iter().filter(|name| source.kind == SourceKind::Stream || **name != ROWOFFSET);
     let mut visible: Vec<_> = starred(&all).into_iter().filter(|name| !source.is_hidden(name)).collect();
-    if !query.settings.dialect.is_ksqldb() && source.topic.key.window.is_none() {
+    if !dialect.is_ksqldb() && source.topic.key.window.is_none() {
         visible.sort_by_key(|name| {
             source.column_order.iter().position(|declared| declared == name).unwrap_or(usize::MAX)
         });
     }
     // `UPDATE` and `DELETE` need the generated key, which the binder omits from `*`.
-    if source.is_owned() && !query.settings.dialect.is_ksqldb() {
+    if source.is_owned() && !dialect.is_ksqldb() {
         visible.extend(
             source.schema.key().map(|key| Arc::clone(&key.name)).filter(|name| source.is_hidden(name)),
         );
@@ -107,15 +118,52 @@ impl SourceTable {
         })
     }
 
+    /// Returns the source of a scan, if it is a stream or table.
+    pub(super) fn of(scan: &TableScan) -> Option<Arc<Self>> {
+        let provider: Arc<dyn Any + Send + Sync> = source_as_provider(&scan.source).ok()?;
+        provider.downcast().ok()
+    }
+
+    /// Returns the only key column of a table, if a pull query can look up its values.
+    fn lookup_key(&self) -> Option<Column> {
+        let is_table = self.source.kind == SourceKind::Table && self.source.topic.key.window.is_none();
+        let [key] = <[Column; 1]>::try_from(self.source.schema.record_key()).ok().filter(|_| is_table)?;
+        (key.kind.is_text() || matches!(key.kind, SqlType::Integer | SqlType::Bigint)).then_some(key)
+    }
+
+    /// Returns whether a scan can be narrowed to a list of values of a column, and then reads only their rows.
+    pub(super) fn can_look_up(&self, scan: &TableScan, column: &str) -> bool {
+        let is_leading =
+            self.reader.leading_columns(&self.source.name).iter().any(|leading| **leading == *column)
+                && self.seekable.iter().any(|seekable| *seekable.name == *column);
+        let is_key = self.lookup_key().is_some_and(|key| *key.name == *column);
+        // A condition would change which rows are the first.
+        let has_limit = self.first.is_some() || scan.fetch.is_some() || scan.skip.is_some();
+        (is_leading || is_key) && !has_limit
+    }
+
+    /// Returns whether a scan has a limit, or a condition that the key or an index serves.
+    pub(super) fn is_selective(&self, scan: &TableScan) -> bool {
+        let leading = self.reader.leading_columns(&self.source.name);
+        if !leading.is_empty() {
+            let mut conditions =
+                scan.filters.iter().filter_map(|filter| ColumnCondition::of(filter, &self.seekable));
+            return conditions.any(|condition| leading.contains(&condition.column))
+                || self.first.is_some()
+                || scan.fetch.is_some();
+        }
+        let mut predicates = scan.filters.iter().filter_map(|filter| self.predicate(filter));
+        self.lookup_key().is_some_and(|key| predicates.any(|predicate| predicate.lists_values_of(&key.name)))
+    }
+
     /// Returns the scan of only the `first` rows that pass `filters`, if its source can tell which those are.
     pub(super) fn limited_scan(scan: &TableScan, filters: &[&Expr], first: FirstRows) -> Option<TableScan> {
-        let provider = source_as_provider(&scan.source).ok()?;
-        let table = (&*provider as &dyn Any).downcast_ref::<Self>()?;
+        let table = Self::of(scan)?;
         let has_column = table.seekable.iter().any(|column| column.name == first.column);
         let are_pushed = filters.iter().all(|filter| scan.filters.contains(filter));
         let are_exact =
             scan.filters.iter().all(|filter| ColumnCondition::of(filter, &table.seekable).is_some());
-        let source = provider_as_source(Arc::new(Self { first: Some(first), ..table.clone() }));
+        let source = provider_as_source(Arc::new(Self { first: Some(first), ..Self::clone(&table) }));
         (has_column && are_pushed && are_exact && scan.fetch.is_none())
             .then(|| TableScan { source, ..scan.clone() })
     }
@@ -173,7 +221,7 @@ impl TableProvider for SourceTable {
         let conditions =
             filters.iter().filter_map(|filter| ColumnCondition::of(filter, &self.seekable)).collect();
         let scan = SourceScan {
-            seek: RowSeek { conditions, first: self.first.clone() },
+            seek: RowSeek { conditions, first: self.first.clone(), returns_examined_rows: false },
             declared: columns.iter().map(declared).collect(),
             query: pull_query(&self.source.name, &columns, &bounds, pushed),
             kinds: columns.into_iter().map(|column| column.kind).collect(),

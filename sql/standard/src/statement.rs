@@ -238,7 +238,7 @@ fn named(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     named
 }
 
-fn in_case(word: Word) -> Word {
+pub(super) fn in_case(word: Word) -> Word {
     let value = if word.quote_style.is_none() { word.value.to_uppercase() } else { word.value };
     Word { value, ..word }
 }

@@ -42,4 +42,5 @@ mod statements;
 mod test_driver;
 mod unreachable_servers;
 mod user_functions;
+mod view_reads;
 mod worker;

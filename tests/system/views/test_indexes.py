@@ -1,8 +1,9 @@
-"""Ranges, first pages and indexed filters of a view equal Postgres's, while indexes are built, dropped and inherited.
+"""Ranges, first pages, indexed filters and joins of a view equal Postgres's, while indexes are built, dropped and inherited.
 
 WRITE_FIXTURE=NAME writes stored/epochs/NAME.tar.gz with the current binary. An existing file records an earlier version and is never replaced.
 """
 
+import datetime
 import random
 import unittest
 from pathlib import Path
@@ -23,6 +24,8 @@ VIEWS = {
     "pairs": "SELECT g, name, count(*) AS id, max(moment) AS moment, min(price) AS price FROM t GROUP BY g, name",
     "keyless": "SELECT id % 50 AS id, g, name, moment, price FROM t WHERE id < 500",
 }
+# The fixtures have it from plan version 9 on.
+JOINED = "SELECT a.id, b.g, b.name, a.moment, b.price FROM t a LEFT JOIN t b ON a.g = b.id"
 INDEXES = ["v (g)", "v (name, moment)", "v (moment DESC)", "v USING btree (price)", "pairs (id)", "keyless (g, id)"]
 CONSTANTS = {
     "id": ["-40", "0", "3", "17", "2999", "5000000000"],
@@ -41,10 +44,21 @@ def random_query(generator):
         forms = [f"{column} {comparison} {one}"] * 3 + [f"{one} {comparison} {column}", f"{column} BETWEEN {one} AND {other}"]
         return generator.choice([*forms, f"{column} IN ({one}, {other})", f"({column} < {one} OR {column} = {other})"])
 
-    where = " AND ".join(condition() for _ in range(generator.randint(0, 2))) or "true"
+    where = " AND ".join(condition() for _ in range(generator.randint(0, 2)))
+    where = where and f"WHERE {where}"
     first = f"{generator.choice(list(CONSTANTS))} {generator.choice(['', 'DESC'])} {generator.choice(['', 'NULLS FIRST', 'NULLS LAST'])}"
     page = f"LIMIT {generator.choice([0, 1, 5, 40, 200])} OFFSET {generator.choice([0, 0, 3])}"
-    return f"SELECT * FROM {generator.choice(['v', *VIEWS])} WHERE {where} ORDER BY {first}, id, g, name, moment, price {page}"
+    return f"SELECT * FROM {generator.choice(['v', *VIEWS])} {where} ORDER BY {first}, id, g, name, moment, price {page}"
+
+
+def random_join(generator):
+    """Joins a few rows with another view, by a column that is its key, has an index, or has neither."""
+    few = f"(SELECT * FROM v WHERE id {generator.choice(['= 17', '= -40', 'BETWEEN 4 AND 6', '= 99999'])}) a"
+    other = f"{generator.choice(list(VIEWS))} b"
+    condition = generator.choice(["a.id = b.id", "a.g = b.id", "a.id = b.g", "a.name = b.name", "a.moment = b.moment", "a.price = b.price"])
+    left, right = generator.sample([few, other], 2)
+    kind = generator.choice(["", "", "LEFT", "RIGHT", "FULL"])
+    return f"SELECT count(*), count(a.id), count(b.id), sum(a.id + b.g) FROM {left} {kind} JOIN {right} ON {condition}"
 
 
 class Indexes(unittest.TestCase):
@@ -67,10 +81,14 @@ class Indexes(unittest.TestCase):
             self.database.execute(f"REFRESH MATERIALIZED VIEW {name}")
             expected = self.database.execute(f"SELECT * FROM {name}").fetchall()
             eventually(lambda n=name, e=expected: compare(read(self.deployment.sql, f"SELECT * FROM {n}"), e))
-        for _ in range(count):
-            query = random_query(self.random)
+        for number in range(count):
+            query = random_join(self.random) if number % 5 == 4 else random_query(self.random)
             server = self.random.choice(self.deployment.servers)
             self.assertEqual(eventually(lambda s=server, q=query: read(s, q)), self.database.execute(query).fetchall(), query)
+
+    def compare_join(self):
+        expected = self.database.execute(JOINED).fetchall()
+        eventually(lambda: compare(read(self.deployment.sql, "SELECT * FROM joined"), expected))
 
     def change_rows(self, remainder):
         self.execute(f"UPDATE t SET g = id % 4, name = NULL, price = price + 1 WHERE id % 9 = {remainder}")
@@ -97,6 +115,37 @@ class Indexes(unittest.TestCase):
         self.deployment.sql.execute("REFRESH MATERIALIZED VIEW v")
         self.compare_queries(30)
         compare(read(self.deployment.sql, listing), self.database.execute(listing).fetchall())
+
+    def compare_with_parameters(self, query, parameters):
+        found = eventually(lambda: self.deployment.sql.execute(query, parameters))
+        expected = self.database.execute(query, parameters)
+        self.assertEqual(found.fetchall(), expected.fetchall(), query)
+        self.assertEqual([column[:2] for column in found.description], [column[:2] for column in expected.description], query)
+
+    def test_parameters_seek_without_planning(self):
+        self.deployment = self.enterContext(Deployment(dialect=None))
+        self.create_views(400)
+        for index in INDEXES:
+            self.execute(f"CREATE INDEX ON {index}")
+        self.compare_queries(0)
+        # These values do not have the type of their column, so the planner runs the queries.
+        self.compare_with_parameters("SELECT * FROM v WHERE id < %s ORDER BY id", [5_000_000_000])
+        self.compare_with_parameters("SELECT * FROM v WHERE id = %s AND g = %s", [7, None])
+        self.compare_with_parameters("SELECT id FROM v WHERE id < %s AND id > %s ORDER BY id", [2.5, 0])
+        self.deployment.sql.stop()
+        self.deployment.sql.command.append("-Xtidemill.batch.timeout.ms=0")
+        self.deployment.sql.start()
+        moment = datetime.datetime(2026, 1, 1, 0, 0, 7, 7, datetime.UTC)
+        for query, parameters in [
+            ("SELECT * FROM v WHERE id BETWEEN %s AND %s ORDER BY id", [-2, 3]),
+            ('SELECT "v"."id", "v"."name" AS "Name" FROM "v" WHERE ("v"."g" = %s) ORDER BY "v"."id" DESC LIMIT %s OFFSET %s', [2, 3, 1]),
+            ("SELECT id, id AS g FROM v WHERE name IN (%s, %s) AND moment <= %s ORDER BY g", ["n9", "n7", moment]),
+            ("SELECT moment FROM public.v x WHERE x.moment >= %s ORDER BY moment, id LIMIT 3", [moment]),
+            ("SELECT id FROM v WHERE price = 9.25 AND moment < '2026-01-01 01:04+01' ORDER BY id", None),
+        ]:
+            self.compare_with_parameters(query, parameters)
+        with self.assertRaisesRegex(psycopg.Error, "tidemill.batch.timeout.ms"):
+            self.deployment.sql.execute("SELECT id + 1 FROM v WHERE id < 3")
 
     def test_an_index_that_cannot_work_is_rejected_or_reported(self):
         sql = self.enterContext(Deployment(dialect=None)).sql
@@ -129,6 +178,8 @@ class Indexes(unittest.TestCase):
             self.create_views(STORED_LAST_ID)
             for index in INDEXES:
                 self.execute(f"CREATE INDEX ON {index}")
+            self.deployment.sql.execute(f"CREATE MATERIALIZED VIEW joined AS {JOINED}")
+            self.compare_join()
             self.compare_queries(100)
             self.deployment.store(path)
 
@@ -141,3 +192,5 @@ class Indexes(unittest.TestCase):
                 self.compare_queries(20)
                 self.change_rows(1)
                 self.compare_queries(40)
+                if fixture.name != "views-8.tar.gz":
+                    self.compare_join()

@@ -10,10 +10,10 @@ use tidemill_sql_ksql::analyzer::{SelectedColumn, TransientQuery, transient_quer
 use tidemill_sql_ksql::ast::Query;
 use tidemill_sql_ksql::engine::{AnswerRow, LoweringError, QueryError, TopicScan};
 use tidemill_sql_standard::{
-    BatchEngine, BatchResult, Description, Offsets, Ranges, Requester, RowSeek, SourceReader, StandardQuery,
-    row_values,
+    BatchEngine, BatchResult, Description, Offsets, Ranges, Requester, RowSeek, SeekQuery, SourceReader,
+    StandardQuery, row_values,
 };
-use tidemill_sql_views::{plan_program, seek_text};
+use tidemill_sql_views::{View, plan_program, seek_text};
 use tokio::sync::mpsc;
 
 use super::classifier::{BatchStatement, batch_message};
@@ -56,12 +56,51 @@ impl BatchQueries {
     ) -> Result<QueryOutput, RequestError> {
         let BatchStatement { query, ksql_error } = statement;
         let refused = |error| refused(&error, ksql_error.as_deref(), text);
-        let open = OpenQuery::of(request);
         let result = self.execute(query, session, request).map_err(refused)?;
+        Ok(self.register(result, request))
+    }
+
+    fn register(&self, result: BatchResult, request: &Request) -> QueryOutput {
         let id = format!("query_{}", rand::random::<u64>());
-        let mut answer = self.open_queries.register(id, result.columns, result.rows, open);
+        let mut answer = self.open_queries.register(id, result.columns, result.rows, OpenQuery::of(request));
         answer.end = ResponseEnd::LastRow;
-        Ok(QueryOutput::Rows(Box::new(answer)))
+        QueryOutput::Rows(Box::new(answer))
+    }
+
+    /// Runs a query that reads a few rows of a view, without planning it. Returns `None` for any other query.
+    ///
+    /// # Errors
+    /// [`RequestError`] if the caller may not read the view, or it cannot be read.
+    pub(super) fn seek(
+        self: &Arc<Self>,
+        session: &Arc<Session>,
+        request: &Request,
+    ) -> Result<Option<QueryOutput>, RequestError> {
+        let has_variables = request.text.contains("${");
+        if has_variables || request.scope.needs_schemas || request.is_forwarded() {
+            return Ok(None);
+        }
+        let query = SeekQuery::of(
+            &request.text,
+            &session.query_settings(),
+            &request.scope.parameters,
+            session.catalog(),
+        );
+        let Some(query) = query else { return Ok(None) };
+        self.context.access.authorize_topics(
+            &request.caller,
+            Operation::Read,
+            std::iter::once(&*query.source),
+            session,
+        )?;
+        let reader = BatchSourceReader {
+            queries: Arc::clone(self),
+            session: Arc::clone(session),
+            request: scan_request(request),
+            tables: MemoryTables::new(),
+        };
+        let result = query.run(&reader).map_err(|error| refused(&error, None, &request.text))?;
+        Ok(result.map(|result| self.register(result, request)))
     }
 
     fn authorized_session(
@@ -132,21 +171,20 @@ impl BatchQueries {
             tally: Arc::clone(&request.tally),
             client: request.client_token.clone(),
         };
-        // Variables have already been substituted. Rows of other servers are decoded here, so they are
-        // never requested as Protobuf. Some are read after the response has started, so the
-        // disconnect token is removed.
-        let mut request = Request {
-            variables: Properties::new(),
-            is_protobuf: false,
-            snapshots: Arc::default(),
-            ..request.clone()
-        };
+        let mut request = scan_request(request);
         self.pull.align_views(query.sources.iter().map(String::as_str), &mut request)?;
+        // Some rows are read after the response has started.
         request.client_token = None;
         let reader: Arc<dyn SourceReader> =
             Arc::new(BatchSourceReader { queries: Arc::clone(self), session, request, tables });
         self.engine.execute(query, &catalog, &reader, requester)
     }
+}
+
+/// Returns the request from which the scans of a query are derived. Its variables have been substituted. The rows of other
+/// servers are decoded here, so they are never requested as Protobuf.
+fn scan_request(request: &Request) -> Request {
+    Request { variables: Properties::new(), is_protobuf: false, snapshots: Arc::default(), ..request.clone() }
 }
 
 fn refused(error: &QueryError, ksql_error: Option<&str>, text: &str) -> RequestError {
@@ -193,6 +231,11 @@ impl SourceReader for BatchSourceReader {
         }
         let properties = self.queries.commands.properties(&request.properties);
         self.queries.pull.table_rows(&planned, planned.plan.sources()[0], &properties, &request)
+    }
+
+    fn leading_columns(&self, source: &str) -> Vec<Arc<str>> {
+        let view = self.session.serving_query(source).and_then(|(_, started)| View::of(&started.query.plan));
+        view.map(View::leading_columns).unwrap_or_default()
     }
 
     fn stream_rows(&self, query: &Query, ranges: Ranges) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {

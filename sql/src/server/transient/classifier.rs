@@ -12,7 +12,7 @@
 //! ```
 //!
 //! A key lookup of plain columns is a pull query of ksqlDB's engine, also over a view. `lookups` recognizes it earlier,
-//! on the thread that read the request.
+//! on the thread that read the request. A read of a few rows of a view is recognized earlier too, and is not planned.
 
 use std::sync::Arc;
 

@@ -143,6 +143,12 @@ impl QueryExecutor {
     fn query_now(&self, request: &Request) -> Result<QueryOutput, RequestError> {
         let session = self.commands.session(request);
         let rules = self.pull.rules(session.properties());
+        if self.context.config.batch_enabled
+            && rules.allows_scans
+            && let Some(output) = self.batch.seek(&session, request)?
+        {
+            return Ok(output);
+        }
         let ClassifiedStatement { kind, text, script } =
             classify(request, &session, self.context.config.batch_enabled, rules)?;
         let access = &self.context.access;

@@ -49,4 +49,5 @@ pub use function::PostgresFunction;
 pub use numeric_sum::NUMERIC_SUM;
 pub(crate) use numeric_sum::numeric_sum;
 pub(crate) use parser::{Grammar, TableNames};
+pub(crate) use spelling::{catalog_name, means, spelled};
 pub(crate) use tokens::{folded, with_postgres_tokens};

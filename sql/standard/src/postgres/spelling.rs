@@ -14,7 +14,7 @@ use datafusion::sql::sqlparser::ast::Ident;
 use tidemill_sql_core::formats::debezium::{field_name, is_upper_case, unquoted_name};
 
 /// Returns the name that an identifier gives a column.
-pub(super) fn spelled(name: &Ident) -> String {
+pub(crate) fn spelled(name: &Ident) -> String {
     if name.quote_style == Some('"') && is_upper_case(&name.value) {
         format!("\"{}\"", name.value)
     } else {
@@ -22,14 +22,14 @@ pub(super) fn spelled(name: &Ident) -> String {
     }
 }
 
-pub(super) fn catalog_name(name: &str) -> &str {
+pub(crate) fn catalog_name(name: &str) -> &str {
     unquoted_name(name).unwrap_or(name)
 }
 
 /// Returns whether a name in a query means a column. Beside the same name, it means one that Postgres spells alike, such
 /// as `` `total` ``, and one that ksqlDB's grammar has folded, which also changes letters outside ASCII. A column that has
 /// kept its quotes has only that name.
-pub(super) fn means(written: &str, column: &str) -> bool {
+pub(crate) fn means(written: &str, column: &str) -> bool {
     if unquoted_name(column).is_some() {
         return written == column;
     }
