@@ -133,10 +133,15 @@ impl SqlServer {
 
     /// Waits until the only view has committed all its input, and returns the mark taken at that time.
     pub(crate) fn wait_for_view(&mut self) -> anyhow::Result<Mark> {
+        self.wait_for_view_among(1)
+    }
+
+    /// As [`Self::wait_for_view`], on a server with this many queries.
+    pub(crate) fn wait_for_view_among(&mut self, queries: usize) -> anyhow::Result<Mark> {
         let mut done = None;
         clock::until(WORK, LOOK, || {
             self.check()?;
-            if self.is_behind(1, MARKERS)? {
+            if self.is_behind(queries, MARKERS)? {
                 done = None;
                 return Ok(None);
             }
@@ -149,6 +154,17 @@ impl SqlServer {
             Ok(before.filter(|_| done.is_some()))
         })
         .context("the view does not come to an end")
+    }
+
+    /// Waits until the server has ended its compactions, whose CPU time would count for the next measurement.
+    pub(crate) fn wait_until_quiet(&self) -> anyhow::Result<()> {
+        let mut earlier = None;
+        clock::until(Duration::from_secs(300), Duration::from_secs(1), || {
+            let now = self.mark()?;
+            let Some(earlier) = earlier.replace(now) else { return Ok(None) };
+            Ok((self.spent(1, earlier, now)?.cpu_seconds() < 0.1).then_some(()))
+        })
+        .context("the SQL server stays busy")
     }
 
     fn is_behind(&self, queries: usize, allowed_lag: i64) -> anyhow::Result<bool> {

@@ -1,6 +1,8 @@
 //! The rows, in groups that share their setup, and the list of the standard ones.
 
+mod backfill;
 mod brokers;
+mod captured;
 mod cluster;
 mod connect;
 mod fetch;
@@ -54,6 +56,7 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
     ("sources", source::measure),
     ("sinks", sink::measure),
     ("shop", shop::measure),
+    ("backfill", backfill::measure),
     ("view reads", view_reads::measure),
     ("streams growth", streams::measure_growth),
     ("views growth", views::measure),

@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use serde_json::json;
 
+use super::captured::{self, source_table};
 use crate::bench::{Bench, Plan};
 use crate::clients::Ran;
 use crate::clock;
@@ -93,26 +94,10 @@ impl<'a> Shop<'a> {
         let orders = bench.settings.records(ORDERS);
         let mut database = Database::start()?;
         database.run(&schema(orders))?;
-        let url = format!("postgres://postgres@127.0.0.1:{}/postgres", database.port());
-        let (worker, _) = Worker::start(Side::Tidemill, &broker.address(), dir)?;
-        let source = json!({
-            "connector.class": "tidemill.PostgresSource",
-            "url": url,
-            "table.include.list": TABLES.map(|table| format!("public.{table}")).join(","),
-            "topic.creation.default.partitions": partitions.to_string(),
-            "topic.creation.default.replication.factor": "-1",
-        });
-        worker.create("shop", &source)?;
+        let url = captured::url_of(&database);
+        let worker = captured::start(broker, dir, &database, &TABLES, partitions)?;
         let server = SqlServer::start_with(broker, dir, "shop", &["tidemill.dialect=postgres"])?;
-        for table in TABLES {
-            let create = format!(
-                "CREATE SOURCE TABLE {table} WITH (KAFKA_TOPIC='shop.public.{table}', FORMAT='DEBEZIUM_JSON');"
-            );
-            clock::until(Duration::from_secs(120), Duration::from_millis(200), || {
-                Ok(server.execute(&create).ok())
-            })
-            .context(create.clone())?;
-        }
+        TABLES.iter().try_for_each(|table| source_table(&server, table))?;
         server.execute(&format!(
             "CREATE MATERIALIZED VIEW revenue WITH (KAFKA_TOPIC='revenue', FORMAT='DEBEZIUM_JSON') AS {VIEW};"
         ))?;

@@ -1,13 +1,10 @@
 //! Measures reads of a view of a million rows beside the same materialized view in Postgres, with pgbench and prepared statements.
 
-use std::time::Duration;
-
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use serde_json::json;
 
 use crate::bench::{Bench, Plan};
 use crate::clients::Ran;
-use crate::clock;
 use crate::database::{Database, run_pgbench};
 use crate::figures::{Sample, cost, rate};
 use crate::nexmark::JsonTopicWriter;
@@ -19,11 +16,15 @@ const ROWS_PER_CUSTOMER: u64 = 10;
 const QUERIES: u64 = 10_000;
 const VIEW: &str = "CREATE MATERIALIZED VIEW v AS SELECT id, customer, amount * 2 AS amount, note FROM t; CREATE INDEX ON v (customer);";
 /// The variable `k` is both an id and a customer.
-const READS: [(&str, &str); 4] = [
+const READS: [(&str, &str); 5] = [
     ("reads/key lookup", "SELECT * FROM v WHERE id = :k"),
     ("reads/range of ten keys", "SELECT * FROM v WHERE id BETWEEN :k AND :last"),
     ("reads/first page", "SELECT * FROM v ORDER BY id LIMIT 10"),
     ("reads/indexed filter", "SELECT * FROM v WHERE customer = :k"),
+    (
+        "reads/join of ten rows",
+        "SELECT a.id, b.note FROM v a JOIN v b ON b.id = a.customer WHERE a.id BETWEEN :k AND :last",
+    ),
 ];
 
 fn sample(ran: &Ran) -> Sample {
@@ -61,7 +62,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
              WITH (kafka_topic='t', key_format='KAFKA', value_format='JSON'); {VIEW}"
         ))?;
         server.wait_for_view()?;
-        await_quiet(&server)?;
+        server.wait_until_quiet()?;
         let count = server.client()?.lines("SELECT COUNT(*) FROM v WHERE customer = 7;")?.pop();
         ensure!(
             count == Some(format!("[{ROWS_PER_CUSTOMER}]")),
@@ -82,15 +83,4 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
         }
         Ok(())
     })
-}
-
-/// Waits until the server has ended its compactions, whose CPU time would count for the queries.
-fn await_quiet(server: &SqlServer) -> anyhow::Result<()> {
-    let mut earlier = None;
-    clock::until(Duration::from_secs(300), Duration::from_secs(1), || {
-        let now = server.mark()?;
-        let Some(earlier) = earlier.replace(now) else { return Ok(None) };
-        Ok((server.spent(1, earlier, now)?.cpu_seconds() < 0.1).then_some(()))
-    })
-    .context("the SQL server stays busy")
 }
