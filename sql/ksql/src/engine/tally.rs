@@ -113,6 +113,14 @@ impl Tally {
         is_new
     }
 
+    /// Keeps a warning about a null that no expression has caused. The warnings of a view would omit it, because they
+    /// count only the expressions that fail for its current rows.
+    pub(super) fn note_lasting_null(&self, warning: &str) {
+        if self.current_failures.lock().is_some() {
+            self.note(warning);
+        }
+    }
+
     /// Starts with the counts and the warnings of an earlier run of the query.
     pub fn inherit_warnings(&self, earlier: &Self) {
         self.counts.lock().clone_from(&earlier.counts.lock());

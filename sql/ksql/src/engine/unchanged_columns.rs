@@ -16,6 +16,7 @@ pub fn fill(row: &mut Row, previous: Option<&Row>, problems: &Problems) {
     if previous.is_none() {
         let reason = "the change event omits an unchanged TOASTed value; set REPLICA IDENTITY FULL on the source table";
         problems.add_at("a column was set to null", None, &reason);
+        problems.tally().note_lasting_null(&format!("a column was set to null: {reason}"));
     }
     for (index, value) in Arc::make_mut(row).iter_mut().enumerate().filter(|(_, value)| is_unavailable(value))
     {
