@@ -79,3 +79,38 @@ impl StateSweeper {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::super::state::{StateEntry, Store};
+    use super::*;
+
+    /// Writes one entry for each time, which expires at once, and sweeps. Returns the number of entries left.
+    fn write_and_sweep(
+        sweeper: &mut StateSweeper,
+        entries: &mut BTreeMap<Bytes, StateEntry>,
+        times: std::ops::Range<i64>,
+        now_ms: i64,
+    ) -> usize {
+        let mut state = OperatorState { store: Some(Store::Memory(entries)), now_ms, writes: 0 };
+        for time in times.clone() {
+            let entry = StateEntry { needed_until: Some(time), ..StateEntry::default() };
+            state.put(&time.to_be_bytes(), entry).unwrap();
+        }
+        sweeper.sweep(&mut state, times.end).unwrap();
+        entries.len()
+    }
+
+    #[test]
+    fn after_many_deletions_a_round_waits_for_a_pause_or_many_writes() {
+        let mut sweeper = StateSweeper::new();
+        let mut entries = BTreeMap::new();
+        assert_eq!(write_and_sweep(&mut sweeper, &mut entries, 0..10, 0), 0);
+        assert_eq!(write_and_sweep(&mut sweeper, &mut entries, 10..40_000, 0), 0);
+        assert_eq!(write_and_sweep(&mut sweeper, &mut entries, 40_000..40_010, 1_999), 10);
+        assert_eq!(write_and_sweep(&mut sweeper, &mut entries, 40_010..40_020, 2_000), 0);
+        assert_eq!(write_and_sweep(&mut sweeper, &mut entries, 40_020..80_000, 2_000), 0);
+    }
+}
