@@ -12,8 +12,8 @@ const STATEMENTS: &str = "CREATE TABLE t (id STRING PRIMARY KEY, n INT, parent B
     CREATE INDEX ON v (n);";
 
 /// Starts a server with a view of `count` rows, of which the `parent` is half the `n`.
-fn start(cluster: &Cluster, setting: (&str, &str), count: i32, note: &str) -> Server {
-    let server = cluster.server_with("a", &[setting]);
+fn start(cluster: &Cluster, settings: &[(&str, &str)], count: i32, note: &str) -> Server {
+    let server = cluster.server_with("a", settings);
     server.execute(STATEMENTS);
     let row = |n: i32| {
         ProducerRecord::new("t")
@@ -43,7 +43,7 @@ fn result(server: &Server, query: &str, dialect: &str) -> Vec<Json> {
 #[test]
 fn small_reads_are_not_planned_and_equal_planned_ones() {
     let cluster = Cluster::start();
-    let planning = start(&cluster, ("tidemill.batch.timeout.ms", "300000"), 1_200, "x");
+    let planning = start(&cluster, &[("tidemill.batch.timeout.ms", "300000")], 1_200, "x");
     // Every planned query of this server times out. It gets the rows from the other one.
     let seeking = cluster.server_with("b", &[("tidemill.batch.timeout.ms", "0")]);
     seeking.expect("SELECT n FROM v WHERE id = 'k0007';", &json!([[7]]));
@@ -78,7 +78,7 @@ fn small_reads_are_not_planned_and_equal_planned_ones() {
 fn a_join_looks_up_the_keys_of_a_small_input() {
     let cluster = Cluster::start();
     // A join that scans the view cannot hold its notes.
-    let server = start(&cluster, ("tidemill.batch.memory.bytes", "3000000"), 1_500, &"x".repeat(4_000));
+    let server = start(&cluster, &[("tidemill.batch.memory.bytes", "3000000")], 1_500, &"x".repeat(4_000));
     let select = "SELECT a.n, b.n AS m, length(a.note || b.note) AS length";
     for dialect in ["postgres", "ksqldb"] {
         for (rest, expected) in [
@@ -106,7 +106,7 @@ fn a_join_looks_up_the_keys_of_a_small_input() {
 #[test]
 fn lookups_keep_the_results_of_other_joins() {
     let cluster = Cluster::start();
-    let server = start(&cluster, ("tidemill.batch.timeout.ms", "300000"), 40, "x");
+    let server = start(&cluster, &[("tidemill.batch.timeout.ms", "300000")], 40, "x");
     let few = "SELECT COUNT(*) AS c FROM v a";
     for (rest, expected) in [
         ("JOIN v b ON b.n = a.n + CAST(RANDOM() * 30 AS INT) WHERE a.n < 9", 9),

@@ -2,7 +2,7 @@
 //!
 //! * `pool` starts and replaces the threads, and `stream_thread` is the loop of one thread.
 //! * `tasks`, `assigned_partitions` and `shared_context` hold a thread's tasks and their inputs.
-//! * `awaited_tasks` shortens the handover of tasks between members.
+//! * `owned_tasks` follows the rebalances, and `awaited_tasks` shortens the handover of tasks between members.
 //! * `fetched`, `backpressure`, `scheduler` and `run_size` decide which records are processed next.
 //! * `decoding` deserializes the input of a task in epochs on a second thread.
 //! * `record_sender`, `commit_interval` and `overlay_memory` produce the output and decide when to commit.
@@ -17,6 +17,7 @@ mod decoding;
 pub(super) mod fetched;
 pub(super) mod global_thread;
 pub(super) mod overlay_memory;
+mod owned_tasks;
 pub(super) mod pool;
 pub(super) mod record_sender;
 pub(super) mod run_size;

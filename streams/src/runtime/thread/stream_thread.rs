@@ -8,11 +8,9 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tidemill_client::PollError;
 use tidemill_client::{
     BlockingConsumer, ConsumedBatch, Consumer, ConsumerGroupMetadata, Polled, RebalanceListener,
-    TopicPartition,
 };
 use tidemill_environment::Clock;
 use tidemill_recovery::{Recoverable, Recovery};
@@ -20,6 +18,7 @@ use tidemill_recovery::{Recoverable, Recovery};
 use super::awaited_tasks::AwaitedTasks;
 use super::commit_interval::CommitPace;
 use super::decoding::{Decoding, is_worth_a_thread};
+use super::owned_tasks::OwnedTasks;
 use super::run_size::MAX_PROCESSING;
 use super::tasks::{ThreadTasks, warn_of_abandoned_commit};
 use super::waiting::yield_now;
@@ -80,71 +79,13 @@ pub(super) struct StreamThread {
     had_committed: Option<bool>,
 }
 
-/// The tasks, shared by the loop and the rebalance listener. Both run on the same thread, so the lock is
-/// uncontended. The consumer and its listener briefly outlive the thread; `tasks` is `None` by then.
-struct OwnedTasks {
-    status: Arc<Status>,
-    tasks: Mutex<Option<ThreadTasks>>,
-    assignment: Mutex<ThreadAssignment>,
-}
-
-#[derive(Default)]
-struct ThreadAssignment {
-    /// Whether an assignment has arrived, even an empty one.
-    received: bool,
-    failure: Option<ThreadError>,
-}
-
-impl OwnedTasks {
-    /// Calls `act` with the tasks, unless the thread has ended.
-    fn with_tasks<T: Default>(
-        &self,
-        act: impl FnOnce(&mut ThreadTasks) -> Result<T, ThreadError>,
-    ) -> Result<T, ThreadError> {
-        self.tasks.lock().as_mut().map_or_else(|| Ok(T::default()), act)
-    }
-
-    fn note(&self, outcome: Result<(), ThreadError>) {
-        let mut assignment = self.assignment.lock();
-        assignment.received = true;
-        if let Err(failure) = outcome {
-            assignment.failure.get_or_insert(failure);
-        }
-        // Interrupt the poll, so that the loop handles the rebalance.
-        self.status.wake_threads();
-    }
-}
-
-impl RebalanceListener for OwnedTasks {
-    fn on_assigned(&self, consumer: &BlockingConsumer, partitions: &[TopicPartition]) {
-        tracing::info!(partitions = partitions.len(), "partitions assigned");
-        self.note(self.with_tasks(|tasks| {
-            tasks.assign(partitions)?;
-            // Nothing is fetched before the state of its task is restored.
-            consumer.pause(partitions).map_err(consumer_error("pause source topics"))
-        }));
-    }
-
-    fn on_revoked(&self, consumer: &BlockingConsumer, partitions: &[TopicPartition]) {
-        tracing::info!(partitions = partitions.len(), "partitions revoked");
-        self.note(self.with_tasks(|tasks| tasks.revoke(partitions, consumer)));
-    }
-
-    fn on_lost(&self, consumer: &BlockingConsumer, partitions: &[TopicPartition]) {
-        tracing::warn!(partitions = partitions.len(), "partitions lost");
-        self.note(self.with_tasks(|tasks| tasks.lose(partitions, consumer)));
-    }
-}
-
 impl StreamThread {
     /// Creates a thread that has no tasks yet.
     pub(crate) fn new(options: ThreadOptions, consumer: BlockingConsumer, tasks: ThreadTasks) -> Self {
         let config = &options.config;
         let now = options.clock.now().monotonic;
         let commits = CommitPace::new(config.commit_interval, config.behind_commit_interval, now);
-        let status = Arc::clone(&options.status);
-        let tasks = Mutex::new(Some(tasks));
-        let owned = OwnedTasks { status, tasks, assignment: Mutex::default() };
+        let owned = OwnedTasks::new(Arc::clone(&options.status), tasks);
         Self {
             sends_when_drained: config.sends_when_drained(),
             options,
