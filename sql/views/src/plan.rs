@@ -71,7 +71,7 @@ impl ViewPlan {
     pub const PARTITIONED_VERSION: u32 = 7;
     /// Version 8 adds the execution in epochs, and `TimeFilter`.
     pub const EPOCH_VERSION: u32 = 8;
-    /// Version 9 has the state layout of [`Self::has_one_changelog`], and the `row_keys` of joins.
+    /// Version 9 keeps all state in one changelog, and has the `row_keys` of joins.
     pub const VERSION: u32 = 9;
 
     /// Returns the version of a new plan: the first of 4, 7, 8 and 9 that has its features, so that older servers can run it.
