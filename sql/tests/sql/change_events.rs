@@ -106,7 +106,12 @@ fn a_view_restores_unchanged_values_from_its_only_changelog() {
         order(3, 3, unchanged, true),
     ]);
     server.expect("SELECT * FROM v;", &json!([[0, "[0]"], [1, "[2]"], [2, "[1]"], [3, null]]));
+    server.stop();
+
+    let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
     server.wait_for_view("RUNNING", "omits an unchanged TOASTed value");
+    cluster.write_all([order(3, 3, "[3]", true)]);
+    server.wait_for("SHOW MATERIALIZED VIEWS;", |shown| !shown.to_string().contains("TOASTed"));
 }
 
 #[test]

@@ -66,4 +66,4 @@ pub use scan::{ScanCounts, TopicScan};
 pub use shared_rows::SharedRows;
 pub use source::{ReadOptions, RecordTime, columns as stored_columns, put_behind_value, read as read_source};
 pub use tally::{CurrentFailures, OperatorInstance, Tally, TallyKind, TallySummary};
-pub use unchanged_columns::fill as fill_unchanged_columns;
+pub use unchanged_columns::{LOST_VALUE, restore as restore_unchanged_columns};

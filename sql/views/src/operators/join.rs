@@ -68,15 +68,13 @@ use bytes::Bytes;
 use datafusion::common::Result;
 use tidemill_sql_core::value::{Row, Value, memory_bytes};
 
+use super::backlog::Backlog;
 use super::changes::{Change, net};
 use super::evaluator::{Evaluator, ExpressionCompiler};
 use super::interface::{Operator, Outcome, StepContext};
 use super::join_rows::{JoinRows, RowUpdate, StoredRow};
 use super::state::{PrefixCursor, StateEntry, corrupt};
-use crate::encoding::{self, Reader};
 use crate::plan::{self, JoinKind, Side};
-
-const BACKLOG: &[u8] = &[3];
 
 /// The estimated size of the pairs that one call may build. The last probe or page may exceed it.
 const BUDGET_BYTES: usize = 8 << 20;
@@ -90,8 +88,8 @@ pub(super) struct SymmetricHashJoin {
     condition: Option<Evaluator>,
     /// The stored rows of each side.
     rows: [JoinRows; 2],
-    /// The sequence numbers of the probes in the backlog. Only the first probe can have made progress.
-    backlog: Range<i64>,
+    /// Only its first probe can have made progress.
+    backlog: Backlog,
 }
 
 /// An input change that is not stored yet, and the progress of its probe.
@@ -147,23 +145,10 @@ impl PendingProbe {
     }
 }
 
-fn backlog_key(sequence_number: i64) -> Vec<u8> {
-    let mut key = BACKLOG.to_vec();
-    encoding::write_integer(sequence_number.into(), &mut key);
-    key
-}
-
 impl Operator for SymmetricHashJoin {
-    /// Recovers the bounds of the backlog from the state.
     fn start(&mut self, step: &mut StepContext<'_>) -> Outcome {
-        step.state.scan(PrefixCursor::new(BACKLOG), |key, _| {
-            let sequence_number: i64 = Reader(&key[BACKLOG.len()..]).integer().ok_or_else(corrupt)?;
-            if self.backlog.is_empty() {
-                self.backlog.start = sequence_number;
-            }
-            self.backlog.end = sequence_number + 1;
-            Ok(true)
-        })
+        self.backlog = Backlog::recover(&mut step.state)?;
+        Ok(())
     }
 
     fn process(&mut self, port: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
@@ -179,8 +164,7 @@ impl Operator for SymmetricHashJoin {
             let is_complete =
                 !self.has_backlog() && self.probe_in_pages(&mut probe, &mut budget_bytes, step)?;
             if !is_complete {
-                step.state.put(&backlog_key(self.backlog.end), probe.to_backlog_entry())?;
-                self.backlog.end += 1;
+                self.backlog.push(probe.to_backlog_entry(), &mut step.state)?;
             }
         }
         self.finish_call(step);
@@ -191,14 +175,12 @@ impl Operator for SymmetricHashJoin {
     fn wake(&mut self, step: &mut StepContext<'_>) -> Outcome {
         let mut budget_bytes = BUDGET_BYTES;
         while self.has_backlog() && budget_bytes > 0 {
-            let key = backlog_key(self.backlog.start);
-            let entry = step.state.get(&key)?;
-            let mut probe = entry.and_then(PendingProbe::from_backlog_entry).ok_or_else(corrupt)?;
+            let entry = self.backlog.head(&mut step.state)?;
+            let mut probe = PendingProbe::from_backlog_entry(entry).ok_or_else(corrupt)?;
             if self.probe_in_pages(&mut probe, &mut budget_bytes, step)? {
-                step.state.delete(&key)?;
-                self.backlog.start += 1;
+                self.backlog.remove_head(&mut step.state)?;
             } else {
-                step.state.put(&key, probe.to_backlog_entry())?;
+                self.backlog.replace_head(probe.to_backlog_entry(), &mut step.state)?;
             }
         }
         self.finish_call(step);
@@ -236,7 +218,7 @@ impl SymmetricHashJoin {
                 JoinRows::new(plan, Side::Left, left_width),
                 JoinRows::new(plan, Side::Right, compiler.fields.len() - left_width),
             ],
-            backlog: 0..0,
+            backlog: Backlog::default(),
         })
     }
 

@@ -5,7 +5,8 @@
 //! partitions after partitions were added, or if its producers have different partitioners. Offsets do not
 //! order such records, so their timestamps do.
 //!
-//! The stored row supplies the unchanged columns that a change event omits.
+//! The stored row supplies the unchanged columns that a change event omits. If it has no value for one, the new row is
+//! *incomplete*: the column is null, and counts as a failure for as long as the row is stored.
 //!
 //! A `TRUNCATE` retracts all rows. If they exceed the budget of one call, it waits in the *backlog*, a queue in the
 //! state store, and all later upserts queue after it. Timer calls drain the backlog.
@@ -13,33 +14,36 @@
 //! Invariant: the emitted changes add up to the stored rows, of which each key has at most one.
 //!
 //! ```text
-//! entry       key                         count   values
-//! row         1 | key                     1       other columns, then the partition and time of the record
-//! tombstone   1 | key                     0       partition and time of the record
-//! expiry      2 | expiry time | 1 | key   0       none
-//! backlog     3 | sequence number         0       the upsert
+//! entry       key                         count               values
+//! row         1 | key                     1; incomplete: 2    other columns, then the partition and time of the record
+//! tombstone   1 | key                     0                   partition and time of the record
+//! expiry      2 | expiry time | 1 | key   0                   none
+//! backlog     3 | sequence number         omitted columns     the upsert, then the position of each omitted column
 //! ```
 //!
 //! If the plan keeps tombstones, each is stored for [`TOMBSTONE_RETENTION_DAYS`], so that an older record
 //! cannot restore its row. Its deadline is its expiry time on the wall clock. The expiry entries index these
 //! times.
 
-use std::ops::Range;
 use std::time::Duration;
 
+use tidemill_sql_core::formats::debezium::{is_unavailable, unavailable};
 use tidemill_sql_core::value::{Row, Value, memory_bytes};
-use tidemill_sql_ksql::engine::{Problems, fill_unchanged_columns};
+use tidemill_sql_ksql::engine::{LOST_VALUE, restore_unchanged_columns};
 
+use super::backlog::Backlog;
 use super::changes::{Change, net};
+use super::failures::Failure;
 use super::interface::{Operator, Outcome, StepContext, time_ms};
 use super::state::{PrefixCursor, StateEntry, corrupt, row_in};
 use super::time_queue::TimeQueue;
-use crate::encoding::{self, Reader};
+use crate::encoding;
 use crate::plan::UPSERT_COLUMNS;
 
 const ROW: u8 = 1;
 const EXPIRY: u8 = 2;
-const BACKLOG: u8 = 3;
+/// The count of an incomplete row.
+const INCOMPLETE: i64 = 2;
 /// The estimated size of the rows that one call takes from the store. The last page may exceed it.
 const BUDGET_BYTES: usize = 8 << 20;
 /// The partition and the time that end the values of a row or tombstone.
@@ -54,10 +58,7 @@ pub(super) struct Latest {
     key_count: usize,
     /// The expiry of each stored tombstone; `None` if the plan stores none.
     expiries: Option<TimeQueue>,
-    /// Receives the unchanged columns that cannot be restored. A partitioned view has none, because its source restores them.
-    problems: Option<Problems>,
-    /// The sequence numbers of the upserts in the backlog.
-    backlog: Range<i64>,
+    backlog: Backlog,
     /// The progress of the `TRUNCATE` at the head of the backlog. It is not stored, because the rows before it are gone.
     truncation: Option<PrefixCursor>,
 }
@@ -68,10 +69,31 @@ fn stored_row(key_values: &[Value], entry: &StateEntry) -> Option<Row> {
     Some(key_values.iter().chain(values).cloned().collect())
 }
 
-fn backlog_key(sequence_number: i64) -> Vec<u8> {
-    let mut key = vec![BACKLOG];
-    encoding::write_integer(sequence_number.into(), &mut key);
-    key
+/// Counts the insertion or the retraction of a row's entry, if the row is incomplete.
+fn count_lost_value(entry_count: i64, weight: i64, step: &mut StepContext<'_>) {
+    if entry_count == INCOMPLETE {
+        step.failures.push(Failure { message: LOST_VALUE.to_owned(), is_error: false, weight });
+    }
+}
+
+/// Returns the entry of an upsert in the backlog. The marker of an omitted column would be read back as ordinary text.
+fn backlog_entry(upsert: &[Value]) -> StateEntry {
+    let mut entry = StateEntry { values: upsert.to_vec(), ..StateEntry::default() };
+    for (position, _) in (0..).zip(upsert).filter(|(_, value)| is_unavailable(value)) {
+        entry.values.push(Value::Integer(position));
+        entry.count += 1;
+    }
+    entry
+}
+
+/// Returns the upsert of a [`backlog_entry`]; `None` if the entry is corrupt.
+fn backlog_upsert(entry: StateEntry) -> Option<Vec<Value>> {
+    let mut upsert = entry.values;
+    for _ in 0..entry.count {
+        let Value::Integer(position) = upsert.pop()? else { return None };
+        *upsert.get_mut(usize::try_from(position).ok()?)? = unavailable();
+    }
+    Some(upsert)
 }
 
 /// Returns whether an upsert stands for a `TRUNCATE`: its row is neither present nor absent.
@@ -80,12 +102,11 @@ fn is_truncation(upsert: &[Value]) -> bool {
 }
 
 impl Latest {
-    pub(super) fn new(key_count: usize, keeps_tombstones: bool, problems: Option<Problems>) -> Self {
+    pub(super) fn new(key_count: usize, keeps_tombstones: bool) -> Self {
         Self {
             key_count,
             expiries: keeps_tombstones.then(|| TimeQueue::with_key_prefix(&[EXPIRY])),
-            problems,
-            backlog: 0..0,
+            backlog: Backlog::default(),
             truncation: None,
         }
     }
@@ -100,13 +121,14 @@ impl Latest {
     fn drain_backlog(&mut self, step: &mut StepContext<'_>) -> Outcome {
         let mut budget_bytes = BUDGET_BYTES;
         while self.has_backlog() && budget_bytes > 0 {
-            let head = backlog_key(self.backlog.start);
-            let upsert = step.state.get(&head)?.ok_or_else(corrupt)?.values;
-            budget_bytes = budget_bytes.saturating_sub(memory_bytes(&upsert));
+            let upsert = backlog_upsert(self.backlog.head(&mut step.state)?).ok_or_else(corrupt)?;
+            let earlier_changes = step.output.len();
             if self.apply(&self.key_of(&upsert), &upsert, &mut budget_bytes, step)? {
-                step.state.delete(&head)?;
-                self.backlog.start += 1;
+                self.backlog.remove_head(&mut step.state)?;
             }
+            // A small upsert can retract a large row, or restore its columns.
+            let emitted = step.output[earlier_changes..].iter().map(|change| memory_bytes(&change.row));
+            budget_bytes = budget_bytes.saturating_sub(memory_bytes(&upsert) + emitted.sum::<usize>());
         }
         step.output = net(std::mem::take(&mut step.output));
         Ok(())
@@ -136,6 +158,7 @@ impl Latest {
                 if let Some(row) = stored_row(&row_in(&key, 1)?, &entry) {
                     step.emit(row, -1);
                 }
+                count_lost_value(entry.count, -1, step);
                 step.state.delete(&key)?;
             }
         }
@@ -155,18 +178,19 @@ impl Latest {
             return Ok(());
         }
         let old_row = stored.and_then(|entry| stored_row(&row[..self.key_count], entry));
+        let old_count = stored.map_or(0, |entry| entry.count);
         if let Some(old_row) = &old_row {
             step.emit(old_row.clone(), -1);
         }
+        count_lost_value(old_count, -1, step);
         let origin = [partition.clone(), time.clone()];
         if *is_present == Value::Boolean(true) {
             let mut row = Row::from(row);
-            if let Some(problems) = &self.problems {
-                fill_unchanged_columns(&mut row, old_row.as_ref(), problems);
-            }
+            let count = if restore_unchanged_columns(&mut row, old_row.as_ref()) { 1 } else { INCOMPLETE };
             let values = [&row[self.key_count..], &origin].concat();
             step.emit(row, 1);
-            return step.state.put(key, StateEntry { count: 1, needed_until: None, values });
+            count_lost_value(count, 1, step);
+            return step.state.put(key, StateEntry { count, needed_until: None, values });
         }
         let Some(expiries) = &mut self.expiries else { return step.state.delete(key) };
         let expiry_ms = step.now_ms.saturating_add(TOMBSTONE_RETENTION_MS);
@@ -176,16 +200,9 @@ impl Latest {
 }
 
 impl Operator for Latest {
-    /// Recovers the bounds of the backlog from the state.
     fn start(&mut self, step: &mut StepContext<'_>) -> Outcome {
-        step.state.scan(PrefixCursor::new(&[BACKLOG]), |key, _| {
-            let sequence_number: i64 = Reader(&key[1..]).integer().ok_or_else(corrupt)?;
-            if self.backlog.is_empty() {
-                self.backlog.start = sequence_number;
-            }
-            self.backlog.end = sequence_number + 1;
-            Ok(true)
-        })
+        self.backlog = Backlog::recover(&mut step.state)?;
+        Ok(())
     }
 
     fn process(&mut self, _: usize, upserts: &[Change], step: &mut StepContext<'_>) -> Outcome {
@@ -195,9 +212,7 @@ impl Operator for Latest {
         for (key, upsert) in keys.iter().zip(upserts) {
             // No upsert may overtake the backlog.
             if self.has_backlog() || !self.apply(key, &upsert.row, &mut budget_bytes, step)? {
-                let entry = StateEntry { values: upsert.row.to_vec(), ..StateEntry::default() };
-                step.state.put(&backlog_key(self.backlog.end), entry)?;
-                self.backlog.end += 1;
+                self.backlog.push(backlog_entry(&upsert.row), &mut step.state)?;
             }
         }
         step.output = net(std::mem::take(&mut step.output));
@@ -234,117 +249,4 @@ impl Operator for Latest {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::collections::BTreeMap;
-    use std::sync::Arc;
-
-    use bytes::Bytes;
-    use tidemill_streams::serde::{Long, bytes};
-    use tidemill_streams::{Consumed, StoreBuilder, StreamsBuilder, TopologyTestDriver};
-
-    use super::*;
-    use crate::operators::state::{OperatorState, Store};
-    use crate::operators::{Message, OperatorHost, PortMessage, StateEntrySerde};
-
-    /// Returns an upsert of a table that has only a key. A negative number deletes the key.
-    fn upsert(id: i64) -> PortMessage {
-        let row = [
-            Value::Bigint(id.abs()),
-            Value::Boolean(id > 0),
-            Value::Integer(0),
-            Value::Bigint(0),
-            Value::Bigint(0),
-        ];
-        PortMessage {
-            port: 0,
-            message: Message::Changes(Arc::new(vec![Change { row: row.into(), weight: 1 }])),
-        }
-    }
-
-    /// Returns an upsert of a table with a key and a text of 64 KiB. A null key makes it a `TRUNCATE`.
-    fn wide_upsert(id: Option<i64>) -> Change {
-        let row = [
-            id.map_or(Value::Null, Value::Bigint),
-            Value::String("x".repeat(64 << 10).into()),
-            id.map_or(Value::Null, |_| Value::Boolean(true)),
-            Value::Integer(0),
-            Value::Bigint(0),
-            Value::Bigint(0),
-        ];
-        Change { row: row.into(), weight: 1 }
-    }
-
-    #[test]
-    fn a_large_truncate_emits_bounded_parts_and_survives_restarts() {
-        let mut entries = BTreeMap::new();
-        let mut weights = BTreeMap::new();
-        // Each call uses a new operator, as after a restart.
-        let mut call = |upserts: &[Change]| {
-            let mut step = StepContext {
-                state: OperatorState { store: Some(Store::Memory(&mut entries)), now_ms: 0, writes: 0 },
-                output: Vec::new(),
-                failures: Vec::new(),
-                input_watermarks: &[],
-                partition: 0,
-                input_partition: 0,
-                now_ms: 0,
-                is_caught_up: true,
-                lagging_partitions: &[],
-                watermark: i64::MIN,
-                wake_after: None,
-            };
-            let mut latest = Latest::new(1, false, None);
-            latest.start(&mut step).unwrap();
-            if upserts.is_empty() {
-                latest.wake(&mut step).unwrap();
-            } else {
-                latest.process(0, upserts, &mut step).unwrap();
-            }
-            assert!(step.output.iter().filter(|change| change.weight < 0).count() < 300);
-            for change in &step.output {
-                *weights.entry(time_ms(&change.row[0]).unwrap()).or_insert(0) += change.weight;
-            }
-            latest.has_unfinished_work()
-        };
-        call(&Vec::from_iter((0..600).map(|id| wide_upsert(Some(id)))));
-        call(&[Some(7), None, Some(599), Some(1_000), None, Some(3)].map(wide_upsert));
-        call(&[wide_upsert(Some(598))]);
-        while call(&[]) {}
-        weights.retain(|_, weight| *weight != 0);
-        assert_eq!(weights, BTreeMap::from([(3, 1), (598, 1)]));
-        assert_eq!(entries.len(), 2);
-    }
-
-    #[test]
-    fn a_tombstone_expires_unless_its_key_was_written_again() {
-        let builder = StreamsBuilder::new();
-        builder.add_state_store(StoreBuilder::key_value("latest", bytes(), StateEntrySerde));
-        let keeps_tombstones = true;
-        let host = move || {
-            OperatorHost::new(
-                Box::new(Latest::new(1, keeps_tombstones, None)),
-                "latest".into(),
-                1,
-                Arc::default(),
-            )
-        };
-        let ids = builder.stream("ids", Consumed::with(bytes(), Long));
-        drop(ids.map(|_, id| ((), upsert(id))).process(host, &["latest"]));
-        let driver = TopologyTestDriver::new(&builder.build().unwrap()).unwrap();
-        let write = |id| driver.input_topic("ids", bytes(), Long).pipe(Bytes::from("k"), id, 0).unwrap();
-        let wait_days = |days: u64| driver.advance_wall_clock(Duration::from_hours(24 * days)).unwrap();
-        let stored_counts = || -> Vec<i64> {
-            driver.commit().unwrap();
-            let store = driver.key_value_store::<Bytes, StateEntry>("latest").unwrap();
-            store.all(100).unwrap().iter().map(|entry| entry.value.count).collect()
-        };
-        [-1, -2, 2, -3].into_iter().for_each(write);
-        wait_days(4);
-        write(-3);
-        wait_days(4);
-        // The row of key 2, the second tombstone of key 3, and its expiry.
-        assert_eq!(stored_counts(), [1, 0, 0]);
-        wait_days(4);
-        assert_eq!(stored_counts(), [1]);
-    }
-}
+mod tests;

@@ -3,10 +3,11 @@
 //! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` (with `row_expression`) computes
 //! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `watermark` (with `partition_watermarks`), `time` (with `time_queue`), `time_filter`, `join` (with `join_rows`), `temporal_join`, `aggregate`,
 //! `final_aggregate` and `sessions` (with `accumulator`, `decimal_sum` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`).
-//! `held_output` delays the output of groups, and `failures` counts failed expressions. This file registers them, and `check` validates those of a new plan.
+//! `held_output` delays the output of groups, `backlog` queues input, and `failures` counts failed expressions. This file registers them, and `check` validates those of a new plan.
 
 mod accumulator;
 mod aggregate;
+mod backlog;
 mod changes;
 mod check;
 mod decimal_sum;
@@ -40,7 +41,6 @@ mod watermark;
 use std::sync::Arc;
 
 use datafusion::common::{Result, internal_err};
-use tidemill_sql_ksql::engine::Problems;
 
 pub(crate) use changes::Change;
 pub(crate) use changes::{grouped, sums};
@@ -71,8 +71,6 @@ fn factory<O: interface::Operator + Clone + Sync + 'static>(operator: O) -> Oper
 pub(crate) struct WholeTopic {
     pub(crate) name: Arc<str>,
     pub(crate) partitions: i32,
-    /// Receives the problems of its records.
-    pub(crate) problems: Problems,
 }
 
 /// Compiles a node that is neither a scan nor an exchange. `scanned` is given if its input is the scan of a whole topic.
@@ -109,7 +107,7 @@ pub(crate) fn compile(
         &Operator::Latest { key_count } => {
             let has_several_partitions = scanned.as_ref().is_some_and(|topic| topic.partitions > 1);
             let keeps_tombstones = has_several_partitions || plan.keeps_tombstones(node);
-            factory(latest::Latest::new(key_count, keeps_tombstones, scanned.map(|topic| topic.problems)))
+            factory(latest::Latest::new(key_count, keeps_tombstones))
         }
         Operator::Values { rows } => factory(stateless::Values::new(rows, &compiler)?),
         Operator::Filter { condition } => {

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use super::{result_state_store, store_name};
 use crate::plan::{NodeId, Operator, ViewPlan};
 
-/// Returns whether an operator evaluates expressions or aggregates.
-pub(super) fn can_fail(operator: &Operator) -> bool {
+/// Returns whether an operator evaluates expressions or aggregates, or restores the unchanged columns of a table.
+pub(super) fn can_fail(plan: &ViewPlan, operator: &Operator) -> bool {
     match operator {
+        Operator::Latest { .. } => plan.has_one_changelog(),
         Operator::Aggregate { .. }
         | Operator::FinalAggregate { .. }
         | Operator::Sessions(_)

@@ -89,11 +89,7 @@ fn whole_topic(lowering: &Lowering, view: &View, id: NodeId) -> Option<WholeTopi
     let Operator::Scan(scan) = &view.plan.nodes[id].operator else { return None };
     let name = Arc::clone(&view.sources[&scan.source].topic.name);
     let partitions = lowering.problems.partitioned_topic(&name).map_or(1, |topic| topic.partitions);
-    (!view.plan.execution.is_partitioned()).then(|| WholeTopic {
-        name,
-        partitions,
-        problems: lowering.problems.clone(),
-    })
+    (!view.plan.execution.is_partitioned()).then_some(WholeTopic { name, partitions })
 }
 
 /// Adds a view to the topology, and returns the upserts of its rows.
@@ -148,7 +144,7 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
                     stores.push(&*name);
                 }
                 let mut failures = None;
-                if can_fail(&node.operator) {
+                if can_fail(plan, &node.operator) {
                     let store = &failure_stores[id];
                     stores.extend(store.as_deref().filter(|store| **store != *name));
                     let tally = lowering.problems.shared_tally();

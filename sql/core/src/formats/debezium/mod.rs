@@ -31,7 +31,7 @@ pub use avro::infer_avro_columns;
 pub(super) use avro::{ChangeReader, connect_schema, envelope};
 pub use column_types::{ColumnTypes, fits, read_column_types, write_column_types};
 pub use key_encoding::{ANY_NOTATION, KeyEncoding};
-pub use read::is_unavailable;
+pub use read::{is_unavailable, unavailable};
 pub(super) use read::{rounded, temporal};
 pub use schema::{field_name, infer_columns, is_upper_case, sql_name, unquoted_name};
 pub use shape::RecordShape;

@@ -25,7 +25,8 @@ static UNAVAILABLE: LazyLock<Arc<str>> = LazyLock::new(|| Placeholder::DEFAULT.i
 
 pub(super) static PLACEHOLDER: LazyLock<Placeholder> = LazyLock::new(Placeholder::default);
 
-pub(super) fn unavailable() -> Value {
+/// Returns the marker for an unchanged TOASTed column.
+pub fn unavailable() -> Value {
     Value::String(Arc::clone(&UNAVAILABLE))
 }
 
