@@ -26,7 +26,7 @@ pub(super) struct Overlay<V> {
     entries: Entries<V>,
     positions: HashTable<Slot>,
     hasher: DefaultHashBuilder,
-    /// The entries that changed since the last commit, by key.
+    /// The entries that changed since the last commit, by key; `None` until the first scan after that commit.
     ordered: Option<BTreeMap<Bytes, usize>>,
 }
 
@@ -197,9 +197,7 @@ impl<V: Clone + 'static> Overlay<V> {
     /// # Errors
     /// [`StateError::Serde`] if a value cannot be serialized.
     pub(super) fn stage(&mut self, changes: &mut Changes) -> Result<(), StateError> {
-        if let Some(ordered) = &mut self.ordered {
-            ordered.clear();
-        }
+        self.ordered = None;
         self.entries.stage(changes, |_| true)
     }
 
