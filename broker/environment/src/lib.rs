@@ -4,10 +4,12 @@
 //! [`SystemClock`] reads the operating system's clocks.
 
 mod clock;
+mod control_group;
 mod memory;
 mod random;
 
 pub use clock::{Clock, ManualClock, Now, SystemClock};
+pub use control_group::memory_limit_bytes;
 pub use memory::{MemoryBudget, Reservation};
 pub use random::{Random, SeededRandom};
 

@@ -9,6 +9,7 @@ use tidemill_client::retention::{BlockingLogInspector, LogInspector};
 use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, IsolationLevel, ProducerConfig, Properties};
 use tidemill_config::{InvalidSetting, Warning, resolve_references};
 use tidemill_cuts::CutFollower;
+use tidemill_environment::memory_limit_bytes;
 use tidemill_http_server::{Endpoint, ServerConfig};
 use tidemill_registry_client::RegistryClient;
 use tidemill_sql_core::Dialect;
@@ -19,6 +20,13 @@ use super::keys::{self, FAIL_ON_PRODUCTION_ERROR, KEYS, full_name, is_per_query}
 pub(super) const POSTGRES_LISTENER: &str = "tidemill.postgres.listener";
 const POSTGRES_PASSWORD: &str = "tidemill.postgres.password.";
 const ADVERTISED: &str = "ksql.advertised.listener";
+const MIN_DEFAULT_STATE_MEMORY_BYTES: usize = 64 << 20;
+
+/// Returns a quarter of the memory limit of the process. Without one, the process may share its machine.
+fn default_state_memory_bytes() -> usize {
+    let limit_bytes = memory_limit_bytes().and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(0);
+    (limit_bytes / 4).max(MIN_DEFAULT_STATE_MEMORY_BYTES)
+}
 
 /// The configuration of a server. `docs/configuration.md` describes the keys.
 #[derive(Clone)]
@@ -148,7 +156,9 @@ impl SqlServerConfig {
                 timeout: settings.millis("tidemill.batch.timeout.ms"),
             },
             query_threads: settings.integer("tidemill.query.threads"),
-            state_memory_bytes: settings.integer("ksql.streams.tidemill.state.memory.bytes"),
+            state_memory_bytes: settings
+                .optional_integer("ksql.streams.tidemill.state.memory.bytes")
+                .unwrap_or_else(default_state_memory_bytes),
             functions: Vec::new(),
             properties: settings.values().clone(),
             warnings: warnings.iter().map(ToString::to_string).collect(),
