@@ -9,13 +9,15 @@ use regex::Regex;
 use crate::clients::Programs;
 use crate::clock;
 use crate::figures::{Figure, Sample};
-use crate::peers::{Durability, Peer, Side};
+use crate::peers::{Durability, Peer, Side, own_binary};
 use crate::tuning::HEAP_FACTOR;
 use crate::{report, rows};
 
 /// Free disk space that a full run needs: several gigabyte-sized rounds on both brokers.
 const DISK_BYTES: u64 = 15_000_000_000;
 const RUNS: usize = 3;
+/// The peer of the rows that compare with [`released_binary`](crate::peers::released_binary).
+pub(crate) const LAST_RELEASE: &str = "release 0.2";
 
 /// The scope of a run, read from environment variables.
 #[derive(Debug)]
@@ -124,11 +126,21 @@ impl Bench {
         &self,
         act: impl FnOnce(&Peer, &Path) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
+        self.with_broker_of(&own_binary()?, act)
+    }
+
+    /// As [`Self::with_broker`], for any release.
+    pub(crate) fn with_broker_of<T>(
+        &self,
+        binary: &Path,
+        act: impl FnOnce(&Peer, &Path) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
         let dir = tempfile::tempdir_in(&self.programs.scratch)?;
         // The delay would count in the time of an application that joins a group, but not in that of Flink.
         let properties = |_: &str| vec!["group.initial.rebalance.delay.ms=0".to_owned()];
         let mut broker =
-            Peer::create_with(Side::Tidemill, Durability::PageCache, dir.path().join("broker"), properties)?;
+            Peer::create_with(Side::Tidemill, Durability::PageCache, dir.path().join("broker"), properties)?
+                .with_binary(binary);
         broker.start()?;
         act(&broker, &dir.path().join("state"))
     }

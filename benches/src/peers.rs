@@ -38,6 +38,11 @@ impl Side {
     /// Both sides, in measurement order.
     pub(crate) const BOTH: [Self; 2] = [Self::Tidemill, Self::Peer];
 
+    /// Returns its position in [`Self::BOTH`].
+    pub(crate) fn index(self) -> usize {
+        usize::from(self == Self::Peer)
+    }
+
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Tidemill => "tidemill",
@@ -70,6 +75,8 @@ pub(crate) struct Peer {
     durability: Durability,
     dir: PathBuf,
     port: u16,
+    /// The `tidemill` binary of the broker, and of the servers that use it.
+    binary: PathBuf,
     properties: Vec<String>,
     child: Option<Child>,
 }
@@ -114,7 +121,17 @@ impl Peer {
         let port = free_port()?;
         let properties = properties(&format!("127.0.0.1:{port}"));
         std::fs::create_dir_all(&dir)?;
-        Ok(Self { side, durability, dir, port, properties, child: None })
+        Ok(Self { side, durability, dir, port, binary: own_binary()?, properties, child: None })
+    }
+
+    /// Selects the binary of another release.
+    pub(crate) fn with_binary(mut self, binary: &Path) -> Self {
+        binary.clone_into(&mut self.binary);
+        self
+    }
+
+    pub(crate) fn tidemill(&self) -> Command {
+        Command::new(&self.binary)
     }
 
     /// Runs a format command of `scripts/kafka`. Tidemill needs none.
@@ -155,7 +172,7 @@ impl Peer {
         let log = OpenOptions::new().create(true).append(true).open(self.dir.join("broker.log"))?;
         let mut command = match self.side {
             Side::Tidemill => {
-                let mut command = tidemill()?;
+                let mut command = self.tidemill();
                 command.args([
                     "broker",
                     "-X",
@@ -291,9 +308,16 @@ impl Pair {
 /// Counter for this run's directory names and ports.
 static NEXT: AtomicU16 = AtomicU16::new(0);
 
-/// Returns a command for the `tidemill` binary in this program's directory.
-pub(crate) fn tidemill() -> io::Result<Command> {
-    Ok(Command::new(std::env::current_exe()?.with_file_name("tidemill")))
+/// Returns the `tidemill` binary in this program's directory.
+pub(crate) fn own_binary() -> io::Result<PathBuf> {
+    Ok(std::env::current_exe()?.with_file_name("tidemill"))
+}
+
+/// Returns the optimised binary of the last release. Its first build takes about half an hour.
+pub(crate) fn released_binary() -> anyhow::Result<PathBuf> {
+    let built = Command::new("scripts/released-binary").arg("release").stderr(Stdio::inherit()).output()?;
+    ensure!(built.status.success(), "the last release cannot be built");
+    Ok(String::from_utf8(built.stdout)?.trim().into())
 }
 
 fn pid(child: &Child) -> anyhow::Result<Pid> {

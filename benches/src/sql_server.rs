@@ -1,5 +1,4 @@
-//! Runs a SQL server as a separate process, from the `tidemill` binary in this program's directory, and
-//! queries it.
+//! Runs a SQL server as a separate process, from the `tidemill` binary of its broker, and queries it.
 
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
@@ -19,7 +18,7 @@ use ureq::http::Request;
 
 use crate::clients::Ran;
 use crate::clock;
-use crate::peers::{Peer, free_port, tidemill};
+use crate::peers::{Peer, free_port};
 use crate::process::{self, Mark, folder_bytes, spent};
 use crate::rest::ask;
 use crate::topics::admin;
@@ -67,7 +66,7 @@ impl SqlServer {
         std::fs::create_dir_all(&state)?;
         let log = OpenOptions::new().create(true).append(true).open(dir.join("sql-server.log"))?;
         let address = format!("127.0.0.1:{}", free_port()?);
-        let mut command = tidemill()?;
+        let mut command = broker.tidemill();
         command.args(["sql", "--listen", &address, "--bootstrap-server", &broker.address()]);
         let prefix = format!("{service}-");
         let properties = [

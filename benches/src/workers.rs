@@ -1,5 +1,5 @@
 //! Runs the two compared Connect workers, each a separate process on the loopback interface: the `tidemill`
-//! binary in this program's directory, and Kafka Connect through its own start script (`scripts/kafka`).
+//! binary of the broker, and Kafka Connect through its own start script (`scripts/kafka`).
 //!
 //! The connectors of Kafka Connect are tuned; its worker has only the properties without a usable default.
 
@@ -13,7 +13,7 @@ use serde_json::Value as Json;
 
 use crate::clients::Ran;
 use crate::clock;
-use crate::peers::{Side, free_port, tidemill};
+use crate::peers::{Peer, Side, free_port};
 use crate::process::{self, Mark, spent};
 use crate::rest::ask;
 use crate::tuning::KAFKA_CONNECT_JVM;
@@ -52,15 +52,16 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
-    /// Starts a worker for the broker at `bootstrap`. Also returns the time until its REST API responded.
-    pub(crate) fn start(side: Side, bootstrap: &str, dir: &Path) -> anyhow::Result<(Self, Duration)> {
+    /// Starts a worker for a broker. Also returns the time until its REST API responded.
+    pub(crate) fn start(side: Side, broker: &Peer, dir: &Path) -> anyhow::Result<(Self, Duration)> {
+        let bootstrap = broker.address();
         std::fs::create_dir_all(dir)?;
         let log = OpenOptions::new().create(true).append(true).open(dir.join("worker.log"))?;
         let address = format!("127.0.0.1:{}", free_port()?);
         let mut command = match side {
             Side::Tidemill => {
-                let mut command = tidemill()?;
-                command.args(["connect", "--listen", &address, "--bootstrap-server", bootstrap]);
+                let mut command = broker.tidemill();
+                command.args(["connect", "--listen", &address, "--bootstrap-server", &bootstrap]);
                 command
             }
             Side::Peer => {

@@ -10,11 +10,12 @@ use tpchgen::generators::{
 };
 
 use super::captured::{self, source_table};
-use crate::bench::Bench;
+use crate::bench::{Bench, LAST_RELEASE, Plan};
 use crate::database::Database;
 use crate::figures::{PEAK, SECONDS, Sample, cost, mebibytes};
-use crate::peers::Peer;
+use crate::peers::{Peer, released_binary};
 use crate::sql_server::SqlServer;
+use crate::workers::Worker;
 
 /// The rows of `lineitem` at the scale factors 0.05 and 1.
 const LINE_ITEMS: u64 = 300_000;
@@ -46,14 +47,14 @@ const TABLES: [(&str, &str); 6] = [
 /// Each query has a column `total`.
 const QUERIES: [(&str, &str); 3] = [
     (
-        "backfill/TPC-H q3",
+        "TPC-H q3",
         "SELECT l_orderkey, SUM(l_extendedprice * (1 - l_discount)) AS total, o_orderdate, o_shippriority FROM customer, orders, lineitem
          WHERE c_mktsegment = 'BUILDING' AND c_custkey = o_custkey AND l_orderkey = o_orderkey
              AND o_orderdate < DATE '1995-03-15' AND l_shipdate > DATE '1995-03-15'
          GROUP BY l_orderkey, o_orderdate, o_shippriority ORDER BY total DESC, o_orderdate LIMIT 10",
     ),
     (
-        "backfill/TPC-H q5",
+        "TPC-H q5",
         "SELECT n_name, SUM(l_extendedprice * (1 - l_discount)) AS total FROM customer, orders, lineitem, supplier, nation, region
          WHERE c_custkey = o_custkey AND l_orderkey = o_orderkey AND l_suppkey = s_suppkey AND c_nationkey = s_nationkey
              AND s_nationkey = n_nationkey AND n_regionkey = r_regionkey AND r_name = 'ASIA'
@@ -61,7 +62,7 @@ const QUERIES: [(&str, &str); 3] = [
          GROUP BY n_name",
     ),
     (
-        "backfill/TPC-H q18",
+        "TPC-H q18",
         "SELECT c_name, c_custkey, o_orderkey, o_orderdate, o_totalprice, SUM(l_quantity) AS total FROM customer, orders, lineitem
          WHERE o_orderkey IN (SELECT l_orderkey FROM lineitem GROUP BY l_orderkey HAVING SUM(l_quantity) > 300)
              AND c_custkey = o_custkey AND o_orderkey = l_orderkey
@@ -72,29 +73,37 @@ const QUERIES: [(&str, &str); 3] = [
 const SUMMARY: &str = "SELECT COUNT(*) AS n, CAST(FLOOR(COALESCE(SUM(total), 0)) AS BIGINT) AS total FROM";
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
-    if !QUERIES.iter().any(|(name, _)| bench.wants(name)) {
+    let row = |name: &str| format!("backfill/{name}");
+    if !QUERIES.iter().any(|(name, _)| bench.wants(&row(name))) {
         return Ok(());
     }
-    let mut database = Database::start()?;
-    load(
-        &mut database,
-        bench.settings.records(LINE_ITEMS) as f64 / LINE_ITEMS_AT_FULL_SCALE,
-        &bench.folder("table.csv"),
-    )?;
     bench.with_broker(|broker, dir| {
-        let tables = TABLES.map(|(name, _)| name);
-        let worker = captured::start(broker, dir, &database, &tables, 1)?;
-        let mut runs = 0;
+        let mut tables = CapturedTables::start(bench, broker, dir)?;
         for (name, query) in QUERIES {
-            let expected =
-                format!("[{}]", database.run(&format!("{SUMMARY} ({query}) result"))?.replace('|', ","));
-            bench.measure(name, || {
-                runs += 1;
-                backfill(broker, dir, &format!("run-{runs}"), query, &expected)
-            });
+            bench.measure(&row(name), || tables.backfill(query));
         }
-        drop(worker);
         Ok(())
+    })
+}
+
+pub(super) fn measure_against_release(bench: &Bench) -> anyhow::Result<()> {
+    let row = |name: &str| format!("released/backfill of {name}");
+    if !QUERIES.iter().any(|(name, _)| bench.wants(&row(name))) {
+        return Ok(());
+    }
+    let released = released_binary()?;
+    bench.with_broker(|own_broker, own_dir| {
+        bench.with_broker_of(&released, |broker, dir| {
+            let mut sides = [
+                CapturedTables::start(bench, own_broker, own_dir)?,
+                CapturedTables::start(bench, broker, dir)?,
+            ];
+            for (name, query) in QUERIES {
+                bench
+                    .compare(Plan::new(&row(name), LAST_RELEASE), |side| sides[side.index()].backfill(query));
+            }
+            Ok(())
+        })
     })
 }
 
@@ -123,19 +132,46 @@ fn load(database: &mut Database, scale: f64, file: &Path) -> anyhow::Result<()> 
     database.run("VACUUM ANALYZE").map(drop)
 }
 
-/// Creates a view in a new server, whose source tables have loaded, and returns the cost until its first epoch.
-fn backfill(broker: &Peer, dir: &Path, id: &str, query: &str, expected: &str) -> anyhow::Result<Sample> {
-    let mut server = SqlServer::start_with(broker, dir, id, &["tidemill.dialect=postgres"])?;
-    for (table, _) in TABLES {
-        source_table(&server, table)?;
+/// The tables of TPC-H in a database, and in the topics of a broker.
+struct CapturedTables<'a> {
+    broker: &'a Peer,
+    dir: &'a Path,
+    _worker: Worker,
+    database: Database,
+    runs: usize,
+}
+
+impl<'a> CapturedTables<'a> {
+    fn start(bench: &Bench, broker: &'a Peer, dir: &'a Path) -> anyhow::Result<Self> {
+        let mut database = Database::start()?;
+        let scale = bench.settings.records(LINE_ITEMS) as f64 / LINE_ITEMS_AT_FULL_SCALE;
+        load(&mut database, scale, &bench.folder("table.csv"))?;
+        let worker = captured::start(broker, dir, &database, &TABLES.map(|(name, _)| name), 1)?;
+        Ok(Self { broker, dir, _worker: worker, database, runs: 0 })
     }
-    server.wait_until_done(TABLES.len())?;
-    server.wait_until_quiet()?;
-    let first = server.mark()?;
-    server.execute(&format!("CREATE MATERIALIZED VIEW result AS {query};"))?;
-    let last = server.wait_for_view_among(TABLES.len() + 1)?;
-    let ran = server.spent(1, first, last)?;
-    let found = server.client()?.lines(&format!("{SUMMARY} result;"))?.pop();
-    ensure!(found.as_deref() == Some(expected), "the view has {found:?} in place of {expected}");
-    Ok(vec![(cost("CPU s"), ran.cpu_seconds()), (SECONDS, ran.seconds), (PEAK, mebibytes(ran.peak_bytes))])
+
+    /// Creates a view in a new server, whose source tables have loaded, and returns the cost until it has the result.
+    fn backfill(&mut self, query: &str) -> anyhow::Result<Sample> {
+        let expected =
+            format!("[{}]", self.database.run(&format!("{SUMMARY} ({query}) result"))?.replace('|', ","));
+        self.runs += 1;
+        let id = format!("run-{}", self.runs);
+        let mut server = SqlServer::start_with(self.broker, self.dir, &id, &["tidemill.dialect=postgres"])?;
+        for (table, _) in TABLES {
+            source_table(&server, table)?;
+        }
+        server.wait_until_done(TABLES.len())?;
+        server.wait_until_quiet()?;
+        let first = server.mark()?;
+        server.execute(&format!("CREATE MATERIALIZED VIEW result AS {query};"))?;
+        let last = server.wait_for_view_among(TABLES.len() + 1)?;
+        let ran = server.spent(1, first, last)?;
+        let found = server.client()?.lines(&format!("{SUMMARY} result;"))?.pop();
+        ensure!(found.as_ref() == Some(&expected), "the view has {found:?} in place of {expected}");
+        Ok(vec![
+            (cost("CPU s"), ran.cpu_seconds()),
+            (SECONDS, ran.seconds),
+            (PEAK, mebibytes(ran.peak_bytes)),
+        ])
+    }
 }

@@ -24,7 +24,7 @@ pub(super) fn start(
     tables: &[&str],
     partitions: u32,
 ) -> anyhow::Result<Worker> {
-    let (worker, _) = Worker::start(Side::Tidemill, &broker.address(), dir)?;
+    let (worker, _) = Worker::start(Side::Tidemill, broker, dir)?;
     let source = json!({
         "connector.class": "tidemill.PostgresSource",
         "url": url_of(database),

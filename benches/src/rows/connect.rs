@@ -15,7 +15,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     bench.compare(Plan::new("cdc/start of a worker", "Kafka Connect"), |side| {
         fetch_peer()?;
         bench.with_broker(|broker, dir| {
-            let (worker, ready) = Worker::start(side, &broker.address(), dir)?;
+            let (worker, ready) = Worker::start(side, broker, dir)?;
             Ok(vec![(SECONDS, ready.as_secs_f64()), (RESIDENT, mebibytes(worker.resident_bytes()?))])
         })
     });

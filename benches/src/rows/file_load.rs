@@ -10,7 +10,7 @@ use crate::bench::{Bench, Plan};
 use crate::clock;
 use crate::database::Database;
 use crate::figures::{Sample, cost, mebibytes, rate};
-use crate::peers::{Side, tidemill};
+use crate::peers::Side;
 use crate::process::peak_resident_bytes;
 use crate::sql_server::SqlServer;
 
@@ -66,7 +66,7 @@ fn into_postgres(database: &mut Database, load: FileLoad<'_>) -> anyhow::Result<
 fn into_tidemill(bench: &Bench, load: FileLoad<'_>) -> anyhow::Result<Sample> {
     bench.with_broker(|broker, dir| {
         let server = SqlServer::start(broker, dir, "load")?;
-        let mut command = tidemill()?;
+        let mut command = broker.tidemill();
         command
             .arg("load")
             .arg(load.file)

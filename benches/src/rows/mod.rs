@@ -57,6 +57,8 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
     ("sinks", sink::measure),
     ("shop", shop::measure),
     ("backfill", backfill::measure),
+    ("shop against the last release", shop::measure_against_release),
+    ("backfill against the last release", backfill::measure_against_release),
     ("view reads", view_reads::measure),
     ("streams growth", streams::measure_growth),
     ("views growth", views::measure),

@@ -28,7 +28,7 @@ fn run(bench: &Bench, rows: u64) -> anyhow::Result<Sample> {
     let mut database = Database::start()?;
     database.make_orders(TABLE, rows)?;
     bench.with_broker(|broker, dir| {
-        let (worker, _) = Worker::start(Side::Tidemill, &broker.address(), dir)?;
+        let (worker, _) = Worker::start(Side::Tidemill, broker, dir)?;
         let url = format!("postgres://postgres@127.0.0.1:{}/postgres", database.port());
         // Without compression, the schemas of the larger run would fill 60 GB.
         let config = json!({ "connector.class": "tidemill.PostgresSource", "url": url, "producer.override.compression.type": "zstd" });

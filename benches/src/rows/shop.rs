@@ -1,21 +1,21 @@
 //! Measures a pipeline from three captured tables, through a view that joins them, into a Postgres table.
 //!
 //! A transaction inserts an order with three items, and updates another order and another item. The peer is Postgres executing
-//! these transactions.
+//! these transactions, or the same pipeline of the last release.
 
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use serde_json::json;
 
 use super::captured::{self, source_table};
-use crate::bench::{Bench, Plan};
+use crate::bench::{Bench, LAST_RELEASE, Plan};
 use crate::clients::Ran;
 use crate::clock;
 use crate::database::Database;
 use crate::figures::{CPU_PER_RECORD, PER_SECOND, Sample, cost};
-use crate::peers::{Peer, Side};
+use crate::peers::{Peer, Side, released_binary};
 use crate::process::folder_bytes;
 use crate::sql_server::SqlServer;
 use crate::workers::Worker;
@@ -25,6 +25,7 @@ const TRANSACTIONS: u64 = 10_000;
 const CHANGES_PER_TRANSACTION: u64 = 6;
 const TIMED_COMMITS: usize = 100;
 const WORK: Duration = Duration::from_secs(900);
+const SETTLING: Duration = Duration::from_secs(60);
 const TABLES: [&str; 3] = ["customers", "orders", "items"];
 const VIEW: &str = "SELECT c.region, o.status, COUNT(*) AS n, SUM(i.qty * i.price) AS revenue \
     FROM customers c JOIN orders o ON o.customer_id = c.id JOIN items i ON i.order_id = o.id GROUP BY c.region, o.status";
@@ -49,6 +50,35 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
             });
             bench.measure(&latency, || shop.time_commits());
             shop.await_copy()
+        });
+        bench.note(&drain, measured);
+    }
+    Ok(())
+}
+
+pub(super) fn measure_against_release(bench: &Bench) -> anyhow::Result<()> {
+    for partitions in [1, 4] {
+        let drain = format!("released/shop drain, {partitions} partitions");
+        let latency = format!("released/shop commit to visible, {partitions} partitions");
+        if !bench.wants(&drain) && !bench.wants(&latency) {
+            continue;
+        }
+        let released = released_binary()?;
+        let measured = bench.with_broker(|own_broker, own_dir| {
+            bench.with_broker_of(&released, |broker, dir| {
+                let mut shops = [
+                    Shop::start(bench, own_broker, own_dir, partitions)?,
+                    Shop::start(bench, broker, dir, partitions)?,
+                ];
+                bench.compare(Plan::new(&drain, LAST_RELEASE), |side| {
+                    let shop = &mut shops[side.index()];
+                    shop.fall_behind()?;
+                    let sample = shop.drain()?;
+                    shop.await_copy().map(|()| sample)
+                });
+                bench.compare(Plan::new(&latency, LAST_RELEASE), |side| shops[side.index()].time_commits());
+                shops.iter_mut().try_for_each(Shop::await_copy)
+            })
         });
         bench.note(&drain, measured);
     }
@@ -112,21 +142,21 @@ impl<'a> Shop<'a> {
         shop.await_copy().map(|()| shop)
     }
 
+    /// Waits until the target has all items, and equals Postgres's result. That of the last release is eventually consistent.
+    fn await_copy(&mut self) -> anyhow::Result<()> {
+        self.await_items()?;
+        let differing =
+            format!("SELECT count(*) FROM ({VIEW} EXCEPT SELECT region, status, n, revenue FROM revenue) d");
+        let is_equal = || Ok((self.database.number(&differing)? == 0).then_some(()));
+        clock::until(SETTLING, Duration::from_millis(500), is_equal)
+            .context("the target differs from Postgres's result")
+    }
+
     fn await_items(&mut self) -> anyhow::Result<()> {
         let has_all = || {
             Ok((self.database.number("SELECT coalesce(sum(n), 0) FROM revenue")? == self.items).then_some(()))
         };
         clock::until(WORK, Duration::from_millis(20), has_all).context("the target does not get all items")
-    }
-
-    /// Waits for the target, and compares it with Postgres's result.
-    fn await_copy(&mut self) -> anyhow::Result<()> {
-        self.await_items()?;
-        let differing = self.database.number(&format!(
-            "SELECT count(*) FROM ({VIEW} EXCEPT SELECT region, status, n, revenue FROM revenue) d"
-        ))?;
-        ensure!(differing == 0, "{differing} rows of the target differ from Postgres's");
-        Ok(())
     }
 
     fn changes(&self) -> u64 {
@@ -135,6 +165,7 @@ impl<'a> Shop<'a> {
 
     /// Runs transactions while the source is stopped, and returns their cost in Postgres.
     fn fall_behind(&mut self) -> anyhow::Result<Sample> {
+        self.server.wait_until_quiet()?;
         self.worker.stop("shop")?;
         self.database.wait_until_unread()?;
         let transactions = self.bench.settings.records(TRANSACTIONS);
@@ -193,8 +224,9 @@ impl<'a> Shop<'a> {
             let committed = clock::now();
             let expected = format!("[{}]", self.items);
             let is_visible = || {
-                Ok((client.lines("SELECT SUM(n)::bigint FROM revenue;")?.last() == Some(&expected))
-                    .then_some(()))
+                Ok((client.lines("SELECT CAST(SUM(n) AS BIGINT) AS n FROM revenue;")?.last()
+                    == Some(&expected))
+                .then_some(()))
             };
             clock::until(WORK, Duration::from_millis(2), is_visible)?;
             latencies.push(committed.elapsed().as_secs_f64() * 1e3);

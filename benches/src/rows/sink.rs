@@ -51,7 +51,7 @@ fn fill(
     const CONNECTOR: &str = "filling";
     database.make_orders(TABLE, rows)?;
     create_topic(broker, &name(TABLE), PARTITIONS)?;
-    let (worker, _) = Worker::start(Side::Tidemill, &broker.address(), dir)?;
+    let (worker, _) = Worker::start(Side::Tidemill, broker, dir)?;
     let admin = admin(broker)?;
     let mut config = config(database, Side::Tidemill, TABLE);
     config["snapshot.mode"] = "initial_only".into();
@@ -102,7 +102,7 @@ fn write_rows(bench: &Bench, row: &str, database: &mut Database) -> anyhow::Resu
         fill(broker, dir, database, records, true)?;
         bench.compare(Plan::new(row, PEER), |side| {
             database.run("DROP TABLE IF EXISTS copied, __connect_offsets; CREATE TABLE copied (LIKE orders INCLUDING ALL)")?;
-            let (worker, _) = Worker::start(side, &broker.address(), dir)?;
+            let (worker, _) = Worker::start(side, broker, dir)?;
 let config = tuned(config.clone(), side, DEBEZIUM_SINK);
             let ran = run(&worker, &config, records, COUNT_INTERVAL, || database.number("SELECT count(*) FROM copied"))?;
             let copied = database.number("SELECT count(*) FROM orders JOIN copied USING (id, product, price, placed_at)")?;
@@ -188,7 +188,7 @@ fn write_documents(bench: &Bench, row: &str, database: &mut Database) -> anyhow:
         bench.compare(Plan::new(row, "bulk loader").warm_ups(1), |side| {
             let per_second = if side == Side::Tidemill {
                 let ran = run(
-                    &Worker::start(side, &broker.address(), dir)?.0,
+                    &Worker::start(side, broker, dir)?.0,
                     &config,
                     records,
                     STATISTICS_INTERVAL,

@@ -205,7 +205,7 @@ fn with_source(
 ) -> anyhow::Result<Ran> {
     let ran = bench.with_broker(|broker, dir| {
         create_topic(broker, &name(TABLE), PARTITIONS)?;
-        let (worker, _) = Worker::start(side, &broker.address(), dir)?;
+        let (worker, _) = Worker::start(side, broker, dir)?;
         worker.create(CONNECTOR, &config(database, side, TABLE))?;
         act(&Source { worker, admin: admin(broker)?, address: broker.address() }, database)
     });

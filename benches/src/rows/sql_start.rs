@@ -2,13 +2,14 @@
 //! first row.
 
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use crate::bench::Bench;
 use crate::clients::Running;
 use crate::clock;
 use crate::figures::{Sample, cost, mebibytes};
-use crate::peers::tidemill;
+use crate::peers::own_binary;
 
 pub(super) const DEV: [&str; 9] = [
     "dev",
@@ -59,7 +60,7 @@ pub(super) fn start(
     text: &str,
 ) -> anyhow::Result<(Running, f64)> {
     std::fs::create_dir_all(dir)?;
-    let mut command = tidemill()?;
+    let mut command = Command::new(own_binary()?);
     command.args(arguments).current_dir(dir);
     let started = clock::now();
     let mut running = bench.programs.spawn(command, "in-an-empty-folder")?;

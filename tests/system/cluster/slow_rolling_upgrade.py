@@ -3,7 +3,7 @@
 RELEASED_TIDEMILL names that release's binary. By default it is built from the repository's history into the cache.
 """
 
-import os
+import functools
 import shutil
 import subprocess
 from pathlib import Path
@@ -19,22 +19,15 @@ from system.cluster.nodes import Node
 from system.cluster.repair_case import RepairCase
 from system.kafka.admin import create_topics
 from system.support.checks import eventually, require
-from system.support.commands import output_of
-from system.support.files import CACHE, ROOT, TIDEMILL
+from system.support.files import ROOT, TIDEMILL
 
 RELEASE = "d818f6f2"
 
 
+@functools.cache
 def released_binary() -> Path:
-    if given := os.environ.get("RELEASED_TIDEMILL"):
-        return Path(given)
-    source = CACHE / f"release-{RELEASE}"
-    binary = source / "target/debug/tidemill"
-    if not binary.exists():
-        source.mkdir(parents=True, exist_ok=True)
-        output_of("sh", "-c", 'git -C "$0" archive "$1" | tar -x -C "$2"', ROOT, RELEASE, source)
-        subprocess.run(["make", "-C", source, "build", f"CARGO_TARGET_DIR={source / 'target'}"], check=True)
-    return binary
+    built = subprocess.run([ROOT / "scripts/released-binary", "debug"], check=True, stdout=subprocess.PIPE, text=True)
+    return Path(built.stdout.strip())
 
 
 class RollingUpgradeTest(ClusterCase):
