@@ -92,6 +92,14 @@ impl CutHistory {
         is_connector_cut_topic(cut_topic) || cuts.any(|read| !read.cut.sources.is_empty())
     }
 
+    /// Returns the position of the latest cut of each connector, by its cut topic.
+    #[must_use]
+    pub fn latest_sources(&self) -> SourceMarks {
+        let connectors =
+            self.publishers.values().filter(|publisher| is_connector_cut_topic(&publisher.cut_topic));
+        connectors.flat_map(|publisher| publisher.latest().cut.sources.clone()).collect()
+    }
+
     /// Returns what the latest cut in a cut topic says about a topic.
     #[must_use]
     pub fn latest(&self, cut_topic: &str, topic: &str) -> Option<&TopicCut> {

@@ -4,15 +4,18 @@
 //! never shows a part of a transaction. The records of the topics stay as they are, so other readers need not know of cuts.
 //!
 //! `record` has the format. A `follower` reads all cut topics of a cluster into a `history`, from which a `selector`
-//! chooses the next cut of one reader. `append_times` reveals topics whose connector was replaced by another writer.
+//! chooses the next cut of one reader. `append_times` reveals topics whose connector was replaced by another writer, and
+//! `compaction` the cuts that lack records.
 
 mod append_times;
+mod compaction;
 mod follower;
 mod history;
 mod record;
 mod selector;
 
 pub use append_times::AppendTimes;
+pub use compaction::CompactionGaps;
 pub use follower::{CutFollower, CutSubscription, SyncTicket};
 pub use history::CutHistory;
 pub use record::{

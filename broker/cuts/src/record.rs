@@ -16,7 +16,7 @@ use tidemill_client::ProducerRecord;
 pub const CUT_METADATA: &str = "tidemill.cut";
 
 const VERSION: u8 = 1;
-const CONNECTOR_PREFIX: &str = "__tidemill-cuts.";
+pub(crate) const CONNECTOR_PREFIX: &str = "__tidemill-cuts.";
 /// It has the form of a changelog, so that a reset of the application deletes the topic.
 const APPLICATION_SUFFIX: &str = "-tidemill-cuts-changelog";
 const MAX_TOPIC_BYTES: usize = 249;

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use tidemill_client::TopicPartition;
 
 use crate::history::{CutHistory, Publisher, ReadCut};
-use crate::record::{SourceMarks, is_connector_cut_topic};
+use crate::record::{CONNECTOR_PREFIX, SourceMarks, is_connector_cut_topic};
 
 /// A connector writes a cut every second. A record that is this much later than its last one has another writer.
 const ABANDONED_AFTER_MS: i64 = 30_000;
@@ -61,6 +61,18 @@ impl Target {
             ));
         }
         warnings
+    }
+
+    /// Returns a warning about a topic that should have cuts, unless it has some or is abandoned.
+    #[must_use]
+    pub fn missing_cuts_warning(&self, topic: &str) -> Option<String> {
+        let is_governed = self.limits.keys().any(|partition| *partition.topic == *topic);
+        (!is_governed && !self.abandoned.contains_key(topic)).then(|| {
+            format!(
+                "topic {topic} has no cuts, so the result may show a part of a transaction. See the log of its source, whose \
+                 worker must have this release, and allow this server to read the topics {CONNECTOR_PREFIX}*"
+            )
+        })
     }
 }
 

@@ -38,6 +38,8 @@ pub struct StandardQuery {
     pub(super) templates: TemplateTable,
     /// The names of the streams and tables that it reads.
     pub sources: Vec<String>,
+    /// Whether it names a source or a `WITH` query more than once, so that it may scan a source twice.
+    pub repeats_a_table: bool,
     /// The plain views that it reads, directly or not.
     pub plain_views: Vec<Arc<PlainView>>,
     /// The pseudocolumns (`ROWTIME`, `ROWPARTITION`, `ROWOFFSET`) that the query mentions.
@@ -171,13 +173,13 @@ impl StandardQuery {
         if !dialect.is_ksqldb() {
             apply(&mut TableNames, &mut query).map_err(ParseError::Invalid)?;
         }
-        // DataFusion lists the functions in `FROM` too, which only the `postgres` dialect has.
-        let tables = (!dialect.is_ksqldb()).then(|| table_names(&mut query));
+        let tables = table_names(&mut query);
         let statement = Statement::Statement(Box::new(ast::Statement::Query(query)));
         let named = resolve_table_references(&statement, false);
         let (named, _) = named.map_err(|error| ParseError::Invalid(error.message().into_owned()))?;
         let mut sources: Vec<String> = named.iter().map(TableReference::table).map(str::to_owned).collect();
-        if let Some(tables) = tables {
+        // DataFusion lists the functions in `FROM` too, which only the `postgres` dialect has.
+        if !dialect.is_ksqldb() {
             // A table can occur with and without its schema.
             let mut seen = BTreeSet::new();
             sources.retain(|name| tables.contains(name) && seen.insert(name.clone()));
@@ -186,6 +188,7 @@ impl StandardQuery {
             statement,
             templates,
             sources,
+            repeats_a_table: BTreeSet::from_iter(&tables).len() < tables.len(),
             plain_views: Vec::new(),
             provenance,
             is_ordered,

@@ -1,5 +1,6 @@
 //! The settings of a topology that runs in epochs.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemill_cuts::CutFollower;
@@ -14,6 +15,8 @@ pub struct EpochOptions {
     pub store: Option<String>,
     /// The output topics that the application's own cuts list.
     pub output: EpochOutput,
+    /// The input topics whose writer is known to publish cuts. The status has a warning for each of them that has none.
+    pub captured_topics: BTreeSet<Arc<str>>,
 }
 
 /// The cuts that an application publishes.
@@ -30,6 +33,6 @@ impl EpochOptions {
     /// Creates options without snapshots and without output.
     #[must_use]
     pub fn new(follower: Arc<CutFollower>) -> Self {
-        Self { follower, store: None, output: EpochOutput::default() }
+        Self { follower, store: None, output: EpochOutput::default(), captured_topics: BTreeSet::new() }
     }
 }

@@ -8,12 +8,16 @@ import os
 import random
 import time
 import unittest
+from contextlib import contextmanager
 
 import psycopg
+from confluent_kafka import Consumer, TopicPartition
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 
-from system.support.checks import eventually, require, require_equal
-from system.support.files import discard_directory
+from system.support.checks import CheckFailed, eventually, require, require_equal, require_none
+from system.support.files import TIDEMILL, discard_directory
 from system.support.periodic import Periodic
+from system.support.rest import RestClient
 from system.views.deployment import Deployment, postgres
 from system.views.dialect.comparison import CapturedDatabase
 from system.views.oracle import read
@@ -31,12 +35,30 @@ VIEWS = {
     "saved": "SELECT (SELECT sum(total) FROM wealth) - sum(balance) AS saved FROM checking",
     "spent": "SELECT sum(balance) AS spent FROM checking",
 }
-READS = [*(f"SELECT * FROM {name}" for name in VIEWS), "SELECT * FROM wealth WHERE owner = 3", "SELECT * FROM saved, spent"]
+READS = [
+    *(f"SELECT * FROM {name}" for name in VIEWS),
+    "SELECT * FROM wealth WHERE owner = 3",
+    "SELECT * FROM saved, spent",
+    "SELECT a.weighted, b.weighted AS again FROM total a, total b",
+]
 # One sink copies the tables, and another the view `wealth`. Each query has its form for the target.
 COPIES = {
     VIEWS["total"]: VIEWS["total"],
     "SELECT owner, total FROM wealth": "SELECT owner, total FROM wealth_copy",
 }
+# Records the total amount of money in the target at each commit of a sink.
+COMMIT_LOG = """
+    CREATE TABLE commits (copy TEXT, total NUMERIC);
+    CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        INSERT INTO commits SELECT TG_TABLE_NAME, CASE TG_TABLE_NAME
+            WHEN 'checking' THEN (SELECT sum(balance) FROM checking) + (SELECT sum(balance) FROM savings)
+            ELSE (SELECT sum(total) FROM wealth_copy) END;
+        RETURN NULL;
+    END $$;
+    CREATE CONSTRAINT TRIGGER note AFTER INSERT OR UPDATE ON checking INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();
+    CREATE CONSTRAINT TRIGGER note AFTER INSERT OR UPDATE ON wealth_copy INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();
+    ALTER TABLE checking ENABLE ALWAYS TRIGGER note;
+    ALTER TABLE wealth_copy ENABLE ALWAYS TRIGGER note"""
 VICTIMS = ["nothing", "server", "worker", "broker"]
 
 
@@ -53,12 +75,12 @@ def create_views(deployment, database):
     return pipeline
 
 
-def create_sinks(pipeline, target):
-    """Starts the sinks, and waits until they have loaded their tables."""
+def create_sinks(pipeline, target, connect):
+    """Starts the sinks on a worker, and waits until they have loaded their tables."""
     pipeline.deployment.sql.execute("CREATE MATERIALIZED VIEW wealth_copy WITH (KAFKA_TOPIC='wealth_copy', FORMAT='DEBEZIUM_JSON') AS SELECT * FROM wealth")
     url = f"postgres://postgres@127.0.0.1:{target.info.port}/{target.info.dbname}"
     for name, topics in {"tables": "db.public.checking,db.public.savings", "view": "wealth_copy"}.items():
-        pipeline.connect.call("PUT", f"/connectors/{name}/config", {"connector.class": "tidemill.PostgresSink", "url": url, "topics": topics})
+        connect.call("PUT", f"/connectors/{name}/config", {"connector.class": "tidemill.PostgresSink", "url": url, "topics": topics})
     for query, copy in COPIES.items():
         eventually(lambda q=query, c=copy: require_equal(sorted(read(target, c)), result(pipeline.database, q)))
 
@@ -103,6 +125,17 @@ class History:
         for query, copy in COPIES.items():
             self.seen[query].append(result(target, copy))
 
+    @contextmanager
+    def reading(self, target):
+        with Periodic(self.read_all, 0.01), Periodic(lambda: self.read_copies(target), 0.01):
+            yield
+
+    def transfer_for(self, seconds):
+        """Transfers money for at least this time, and until the readers have seen three states of each query."""
+        with Periodic(self.transfer, 0.01):
+            time.sleep(seconds)
+            eventually(lambda: require_none([query for query, seen in self.seen.items() if len(set(map(str, seen))) < 3], "queries with few states"))
+
     def await_final_state(self, target):
         for query, states in self.committed.items():
             reader = target if query in COPIES else self.deployment.sql
@@ -117,25 +150,22 @@ class History:
                     found.append(f"{query}: {rows} {'goes back in time' if rows in states else 'never existed'}")
                     break
                 position = states.index(rows, position)
-            if len({str(rows) for rows in self.seen[query]}) < 3:
-                found.append(f"{query}: the reads saw fewer than 3 states")
         return found
 
 
 def run_round(seed, deployment, database, target):
     pipeline = create_views(deployment, database)
-    create_sinks(pipeline, target)
+    create_sinks(pipeline, target, pipeline.connect)
     history = History(seed, deployment, database)
     victim = {"server": deployment.servers[seed // 8 % 2], "worker": pipeline.worker, "broker": deployment.broker}.get(VICTIMS[seed % 4])
-    with Periodic(history.read_all, 0.01), Periodic(lambda: history.read_copies(target), 0.01):
+    with history.reading(target):
         with Periodic(history.transfer, 0.01):
             time.sleep(2 + history.random.random())
             if victim:
                 victim.kill()
                 victim.start()
         history.await_final_state(target)
-        with Periodic(history.transfer, 0.01):
-            time.sleep(3)
+        history.transfer_for(3)
         history.await_final_state(target)
     found = [f"seed {seed}: {violation}" for violation in history.violations()]
     print(f"seed {seed}: {sum(map(len, history.seen.values()))} reads, {len(found)} violations", *found, sep="\n", flush=True)
@@ -156,6 +186,111 @@ class Consistency(unittest.TestCase):
                 discard_directory(deployment.directory)
             violations += found
         self.assertEqual(violations, [])
+
+
+class Lifetime(unittest.TestCase):
+    """Reads through the events that make a view or a sink leave its ordinary sequence of cuts."""
+
+    def setUp(self):
+        database = self.enterContext(postgres())
+        self.target = self.enterContext(postgres())
+        self.addCleanup(lambda: eventually(lambda: read(database, "SELECT pg_drop_replication_slot(current_database())")))
+        self.deployment = self.enterContext(Deployment(dialect=None, partitions=2))
+        self.sql = self.deployment.sql
+        self.pipeline = create_views(self.deployment, database)
+        bootstrap = self.deployment.broker.addresses["kafka"]
+        own_cluster = ["-Xgroup.id=sinks", *(f"-X{kind}.storage.topic=sinks-{kind}" for kind in ("config", "offset", "status"))]
+        self.sink_worker = self.deployment.start("sinks", [TIDEMILL, "connect", "--bootstrap-server", bootstrap, "--listen", "127.0.0.1:0", *own_cluster])
+        create_sinks(self.pipeline, self.target, RestClient(self.sink_worker.addresses["connect"]))
+        self.history = History(0, self.deployment, database)
+        self.client_settings = {"bootstrap.servers": bootstrap, "log_level": 0}
+        self.admin = AdminClient(self.client_settings)
+
+    def configure(self, kind, name, settings):
+        entries = [ConfigEntry(key, value, incremental_operation=AlterConfigOpType.SET) for key, value in settings.items()]
+        for outcome in self.admin.incremental_alter_configs([ConfigResource(kind, name, incremental_configs=entries)]).values():
+            outcome.result()
+
+    def await_compaction(self, topic):
+        def check():
+            consumer = Consumer({**self.client_settings, "group.id": "unused"})
+            consumer.assign([TopicPartition(topic, 0, 0)])
+            end = consumer.get_watermark_offsets(TopicPartition(topic, 0))[1]
+            count = len(consumer.consume(end, 1))
+            consumer.close()
+            require(0 < count < end / 2, f"{count} of {end} records are left")
+
+        eventually(check)
+
+    def test_a_refreshed_view_does_not_go_back_in_time(self):
+        # The new query is behind the old one at about every second cutover.
+        query = "SELECT * FROM total"
+        reader = self.enterContext(self.sql.connect(autocommit=True))
+        with Periodic(lambda: self.history.seen[query].append(result(reader, query)), 0.001), Periodic(self.history.transfer, 0.01):
+            for _ in range(3):
+                self.sql.execute("REFRESH MATERIALIZED VIEW total")
+                eventually(lambda: require("REPLACING" not in str(read(self.sql, "SHOW MATERIALIZED VIEWS")), "the view is being replaced"))
+        self.history.await_final_state(self.target)
+        self.assertEqual(self.history.violations(), [])
+
+    def test_a_replacement_waits_for_an_input_that_is_behind(self):
+        self.sql.execute("CREATE MATERIALIZED VIEW accounts AS SELECT id, balance FROM checking")
+        eventually(lambda: read(self.sql, "SELECT * FROM accounts"))
+        shown = self.sql.connection.cursor(row_factory=psycopg.rows.dict_row).execute("SHOW MATERIALIZED VIEWS").fetchall()
+        (query,) = [view["query_id"] for view in shown if view["name"].lower() == "accounts"]
+        self.sql.execute(f'PAUSE "{query}"')
+        with self.history.reading(self.target):
+            self.history.transfer_for(1)
+            self.history.await_final_state(self.target)
+            self.sql.execute("CREATE OR REPLACE MATERIALIZED VIEW spent AS SELECT sum(balance) AS spent FROM accounts")
+            self.sql.execute("SET tidemill.read.timeout.ms = 500")
+
+            def check():
+                try:
+                    self.sql.execute("SELECT * FROM spent")
+                except psycopg.Error as error:
+                    return require("cutting over" in str(error), error)
+                raise CheckFailed("the old query still serves")
+
+            eventually(check)
+            self.sql.execute(f'RESUME "{query}"')
+            self.history.await_final_state(self.target)
+        self.assertEqual(self.history.violations(), [])
+
+    def test_readers_skip_the_cuts_that_compaction_has_overtaken(self):
+        self.configure("broker", str(self.admin.list_topics().controller_id), {"log.cleaner.backoff.ms": "100"})
+        self.target.execute(COMMIT_LOG)
+        # A sink follows cuts once it has read the cut topic.
+        for _ in range(3):
+            self.history.transfer()
+            self.history.await_final_state(self.target)
+        self.sink_worker.pause()
+        self.sql.pause()
+        compaction = {"min.compaction.lag.ms": "0", "segment.ms": "200", "min.cleanable.dirty.ratio": "0"}
+        self.configure("topic", "db.public.checking", compaction)
+        with Periodic(self.history.transfer, 0.01):
+            time.sleep(4)
+        self.await_compaction("db.public.checking")
+        self.sink_worker.resume()
+        self.sql.resume()
+        self.history.await_final_state(self.target)
+        totals = result(self.target, "SELECT DISTINCT copy, total FROM commits")
+        self.assertEqual(totals, [("checking", 2_000 * ACCOUNTS), ("wealth_copy", 2_000 * ACCOUNTS)])
+
+    def test_reads_warn_once_captured_tables_have_no_cuts(self):
+        self.pipeline.connect.call("DELETE", "/connectors/db")
+        notices = []
+        self.sql.connection.add_notice_handler(lambda notice: notices.append(notice.message_primary))
+
+        def check():
+            # The task can write its last cut after the request.
+            self.admin.delete_topics(["__tidemill-cuts.db"])["__tidemill-cuts.db"].exception()
+            notices.clear()
+            read(self.sql, "SELECT * FROM spent")
+            require("topic db.public.checking has no cuts" in str(notices), notices)
+
+        eventually(check)
+        eventually(lambda: require(read(self.sql, "SELECT * FROM richest") and "has warnings" in str(notices), notices))
 
 
 class Waiting(unittest.TestCase):

@@ -129,7 +129,9 @@ impl Fetcher {
             Ok(None) => {}
             Ok(Some(end)) => {
                 let first_offset = end.base_offset.min(state.fetch.offset);
-                state.has_removed_records |= end.record_count < end.next_offset - first_offset;
+                if end.record_count < end.next_offset - first_offset {
+                    state.compaction_end = Some(answer.high_watermark);
+                }
                 state.fetch = Position { offset: end.next_offset, epoch: end.leader_epoch };
                 let whole = answer.records.slice(..end.size_bytes);
                 state.buffered.push(whole, answer.aborted, answer.high_watermark);

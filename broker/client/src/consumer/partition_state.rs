@@ -62,8 +62,8 @@ pub(super) struct PartitionState {
     pub(super) last_stable_offset: Option<i64>,
     /// The id of the topic that the position belongs to; zero until it is known.
     pub(super) topic_id: Uuid,
-    /// Whether an offset that was fetched since the last seek has no record.
-    pub(super) has_removed_records: bool,
+    /// The high watermark of the last fetch since the last seek in which an offset had no record.
+    pub(super) compaction_end: Option<i64>,
 }
 
 impl Position {
@@ -98,7 +98,7 @@ impl PartitionState {
             high_watermark: None,
             last_stable_offset: None,
             topic_id: Uuid::ZERO,
-            has_removed_records: false,
+            compaction_end: None,
         }
     }
 
@@ -136,7 +136,7 @@ impl PartitionState {
         self.asking = false;
         self.not_before = Duration::ZERO;
         self.topic_id = Uuid::ZERO;
-        self.has_removed_records = false;
+        self.compaction_end = None;
         self.buffered.clear();
     }
 }

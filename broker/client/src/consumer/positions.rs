@@ -105,7 +105,18 @@ impl Consumer {
     /// Returns whether compaction has removed any record that the consumer would have fetched since its last seek.
     pub(crate) fn has_fetched_compacted_records(&self, partition: &TopicPartition) -> bool {
         let state = self.shared.state.lock();
-        state.fetcher.partitions.get(partition).is_some_and(|partition| partition.has_removed_records)
+        state.fetcher.partitions.get(partition).is_some_and(|partition| partition.compaction_end.is_some())
+    }
+
+    /// Returns the partitions in which the consumer has fetched offsets without a record since its last seek, each with its high
+    /// watermark at that time. Compaction has removed those records in favour of later ones before that offset.
+    #[must_use]
+    pub fn compaction_ends(&self) -> Vec<(TopicPartition, i64)> {
+        let state = self.shared.state.lock();
+        let partitions = state.fetcher.partitions.iter();
+        partitions
+            .filter_map(|(partition, state)| state.compaction_end.map(|end| (partition.clone(), end)))
+            .collect()
     }
 
     fn on_assigned(

@@ -2,7 +2,8 @@
 //!
 //! The task delivers records up to a target, and holds back later ones. Once it has been at a cut, all records up to the next
 //! target are one transaction. Before that it is *loading*: it commits as often as it likes, and does not wait for the end of a
-//! snapshot. The group's offsets tell the next instance of the task which of the two applies.
+//! snapshot. A transaction continues past the targets that compaction has overtaken. The group's offsets tell the next
+//! instance of the task whether it is loading.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,7 +11,8 @@ use std::time::Duration;
 
 use tidemill_client::{BlockingConsumer, ConsumedBatch, TopicPartition};
 use tidemill_cuts::{
-    AppendTimes, CUT_METADATA, CutFollower, CutSelector, CutSubscription, ReadPartition, Target,
+    AppendTimes, CUT_METADATA, CompactionGaps, CutFollower, CutSelector, CutSubscription, ReadPartition,
+    Target,
 };
 use tidemill_environment::Now;
 
@@ -37,10 +39,12 @@ pub(super) struct SinkCuts {
     /// Whether the last commit was at a cut; `None` until the group's offsets have been read.
     is_at_cut: Option<bool>,
     append_times: AppendTimes,
+    gaps: CompactionGaps,
     /// Since when each topic has had held records, and none that were delivered. A check that gives them back keeps the time.
     waiting_since: BTreeMap<Arc<str>, Duration>,
     /// When the task next checks that an unreached target still exists.
     target_check_at: Duration,
+    stall_check_at: Duration,
 }
 
 impl SinkCuts {
@@ -57,8 +61,10 @@ impl SinkCuts {
             has_reached_target: false,
             is_at_cut: None,
             append_times: AppendTimes::default(),
+            gaps: CompactionGaps::default(),
             waiting_since: BTreeMap::new(),
             target_check_at: Duration::ZERO,
+            stall_check_at: Duration::ZERO,
         })
     }
 
@@ -141,6 +147,12 @@ impl SinkCuts {
 
     /// Notes that the admitted records are delivered. Returns whether the sink may commit them.
     pub(super) fn note_delivery(&mut self, consumer: &BlockingConsumer, now: Duration) -> bool {
+        self.gaps.update(consumer, |partition| {
+            if !self.inputs.contains_key(partition) {
+                return i64::MAX;
+            }
+            self.held.first_offset(partition).or_else(|| consumer.known_position(partition)).unwrap_or(0)
+        });
         let Some(target) = &self.target else { return true };
         let is_before = |partition: &TopicPartition, limit: i64| {
             limit > 0 && consumer.known_position(partition).is_none_or(|position| position < limit)
@@ -149,7 +161,7 @@ impl SinkCuts {
         let unreached: Vec<TopicPartition> = unreached.map(|(partition, _)| partition.clone()).collect();
         if self.has_reached_target || unreached.is_empty() {
             self.has_reached_target = true;
-            if target.is_complete && !target.limits.is_empty() {
+            if target.is_complete && !target.limits.is_empty() && !self.gaps.are_open() {
                 self.is_at_cut = Some(true);
             }
         } else if now >= self.target_check_at
@@ -162,7 +174,7 @@ impl SinkCuts {
                 self.begin_loading();
             }
         }
-        self.has_reached_target || !self.is_at_cut()
+        (self.has_reached_target && !self.gaps.are_open()) || !self.is_at_cut()
     }
 
     fn has_waited(&self, time: Duration, now: Duration) -> bool {
@@ -189,23 +201,32 @@ impl SinkCuts {
         self.target = None;
     }
 
-    /// Makes the consumer's positions those of the sink, as the check of the positions needs.
-    pub(super) fn prepare_check(&mut self, consumer: &BlockingConsumer, now: Now) -> Result<(), TaskError> {
-        self.waiting_since.retain(|topic, _| self.held.newest().any(|batch| batch.topic() == topic));
-        if self.has_waited(STALL_CHECK, now.monotonic) {
-            for batch in self.held.newest() {
-                let last_ms =
-                    batch.records().map_while(Result::ok).last().map_or(-1, |record| record.timestamp);
-                self.append_times.note_record(batch.topic_partition(), last_ms);
-            }
-            let waiting: Vec<TopicPartition> =
-                self.held.newest().map(|batch| batch.topic_partition().clone()).collect();
-            // The next check repeats a failed lookup.
-            if let Ok(ends) = consumer.end_offsets(&waiting) {
-                self.append_times.note_ends(ends, now.wall_ms);
-            }
+    /// While records wait, looks up when they were appended, which reveals a topic that its connector has abandoned.
+    pub(super) fn check_stall(&mut self, consumer: &BlockingConsumer, now: Now) {
+        if now.monotonic < self.stall_check_at || !self.has_waited(STALL_CHECK, now.monotonic) {
+            return;
+        }
+        self.stall_check_at = now.monotonic + STALL_CHECK;
+        for batch in self.held.newest() {
+            let last_ms = batch.records().map_while(Result::ok).last().map_or(-1, |record| record.timestamp);
+            self.append_times.note_record(batch.topic_partition(), last_ms);
+        }
+        let waiting: Vec<TopicPartition> =
+            self.held.newest().map(|batch| batch.topic_partition().clone()).collect();
+        // The next check repeats a failed lookup.
+        if !waiting.is_empty()
+            && let Ok(ends) = consumer.end_offsets(&waiting)
+        {
+            self.append_times.note_ends(ends, now.wall_ms);
+        }
+        if !self.append_times.awaits_sync() {
             self.append_times.request_sync(&self.follower);
         }
+    }
+
+    /// Makes the consumer's positions those of the sink, as the check of the positions needs.
+    pub(super) fn prepare_check(&mut self, consumer: &BlockingConsumer) -> Result<(), TaskError> {
+        self.waiting_since.retain(|topic, _| self.held.newest().any(|batch| batch.topic() == topic));
         self.held.give_back(consumer)
     }
 

@@ -56,6 +56,11 @@ impl HeldBatches {
         self.queues.values().filter_map(|queue| Some(&queue.back()?.batch))
     }
 
+    /// Returns the offset of the first record of a partition.
+    pub(super) fn first_offset(&self, partition: &TopicPartition) -> Option<i64> {
+        Some(self.queues.get(partition)?.front()?.first_offset())
+    }
+
     /// Removes and returns the records before the `limit` of their partition.
     pub(super) fn take_before(&mut self, limit: impl Fn(&TopicPartition) -> i64) -> Vec<BatchPart> {
         let mut taken = Vec::new();

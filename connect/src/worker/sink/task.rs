@@ -117,6 +117,7 @@ fn copy(
         // Also flush when idle, so that the last records are committed or their errors reported.
         let is_flush_due = polled.is_empty();
         sink.deliver(polled, input, consumer)?;
+        sink.cuts.iter_mut().for_each(|cuts| cuts.check_stall(consumer, clock.now()));
         let now = clock.now().monotonic;
         let is_check_due = sink.positions.is_check_due(now) && !sink.delivery.has_open_group();
         if is_flush_due || is_check_due || now.saturating_sub(flushed) >= config.offset_flush_interval {
@@ -223,7 +224,7 @@ impl RunningSink {
 
     fn check_positions(&mut self, consumer: &BlockingConsumer) -> Result<(), TaskError> {
         let Some(cuts) = &mut self.cuts else { return self.positions.check(&mut self.delivery, consumer) };
-        cuts.prepare_check(consumer, self.positions.job.shared.clock.now())?;
+        cuts.prepare_check(consumer)?;
         self.positions.check(&mut self.delivery, consumer)?;
         cuts.finish_check(self.positions.readable(), consumer)
     }

@@ -19,6 +19,8 @@ use tidemill_registry_client::Side as SchemaSide;
 
 use super::difference::{ComparedRange, Difference};
 use super::query_config::application_id;
+use super::takeover::Takeover;
+use super::unread::has_read;
 use crate::server::Caller;
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
@@ -80,6 +82,7 @@ impl Publisher<'_> {
         let reader = RangeReader::new(self.context)?;
         self.check_claim(claim)?;
         self.wait_until_closed(&reader, &self.replacement.replaced, &output.topic)?;
+        self.wait_for_takeover()?;
         for schema in self
             .commands
             .current()
@@ -152,6 +155,19 @@ impl Publisher<'_> {
             self.wait_until(|| Ok(reader.stable_end(&TopicPartition::new(topic, partition))? >= end))?;
         }
         Ok(())
+    }
+
+    /// Waits until the new query is not behind the old one. An earlier publisher has done so before a handover.
+    fn wait_for_takeover(&self) -> Outcome<()> {
+        if self.current().is_some_and(|current| current.stage == Stage::Handover) {
+            return Ok(());
+        }
+        let takeover = Takeover::default();
+        let group = application_id(&self.context.config, self.id);
+        self.wait_until(|| match takeover.advance(self.context, self.started)? {
+            Some(offsets) => has_read(self.context, &group, &offsets),
+            None => Ok(false),
+        })
     }
 
     /// Writes the deletes of each partition and then its new rows. Returns the staged offsets that this covers.

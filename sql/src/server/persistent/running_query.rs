@@ -21,6 +21,7 @@ use super::query_errors;
 use super::query_errors::QueryErrors;
 use super::query_history::QueryHistory;
 use super::query_topics::QueryTopics;
+use super::takeover::Takeover;
 use super::topic_offsets::{internal_topics, skip_to_end, topic_ids};
 use super::withheld_rows::{self, RemoteReason};
 use crate::responses::{QueryErrorInfo, QueryErrorKind};
@@ -56,6 +57,7 @@ pub(crate) struct RunningQuery {
     errors: QueryErrors,
     pub(super) topics: Arc<QueryTopics>,
     remote_withheld: RemoteReason,
+    pub(crate) takeover: Takeover,
 }
 
 /// The warnings and topic ids of the run before a restart.
@@ -153,6 +155,7 @@ impl RunningQuery {
             errors,
             topics,
             remote_withheld: RemoteReason::default(),
+            takeover: Takeover::default(),
         }
     }
 
@@ -173,6 +176,7 @@ impl RunningQuery {
             errors,
             topics,
             remote_withheld: RemoteReason::default(),
+            takeover: Takeover::default(),
         }
     }
 
@@ -349,6 +353,8 @@ fn with_execution(
     let mut options = EpochOptions::new(Arc::clone(host.cuts));
     options.store = has_store.then(|| STORE.to_owned());
     options.output.topic = Some(Arc::clone(&started.query.sink.topic.name));
+    let captured = started.query.plan.sources().into_iter().filter(|source| source.origin.is_preset);
+    options.captured_topics = captured.map(|source| Arc::clone(&source.topic.name)).collect();
     // The readers of a view that has had cuts do not see the difference being written.
     if let Some(replacement) = &started.replacement {
         let replaced = application_cut_topic(&application_id(host.config, &replacement.replaced));

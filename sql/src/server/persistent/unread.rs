@@ -53,7 +53,9 @@ pub(crate) fn retain_unread(
         let polled = consumer.poll(POLL)?;
         // Records may have arrived after the end of a range.
         let within = polled.batches().filter(|batch| {
-            undecided.get(batch.topic_partition()).is_some_and(|range| batch.last_offset() < range.end)
+            let first = batch.records().map_while(Result::ok).next();
+            let first_offset = first.map_or(batch.last_offset(), |record| record.offset);
+            undecided.get(batch.topic_partition()).is_some_and(|range| first_offset < range.end)
         });
         let found: Vec<TopicPartition> = within.map(|batch| batch.topic_partition().clone()).collect();
         consumer.pause(&found)?;

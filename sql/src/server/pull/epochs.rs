@@ -1,8 +1,8 @@
 //! Chooses the epoch at which a query reads a view, and waits for it.
 //!
 //! * A read sees the latest complete epoch. A view has none until its backfill has ended.
-//! * A query over several views of one source reads them at one position of that source, which is not before the latest epoch
-//!   of any of them. So successive queries never go back in time.
+//! * A query over several views of one source reads them at the position that `alignment` has chosen.
+//! * The new query of a replaced view is read only once it is not behind the old one.
 //! * `tidemill.read.min.lsn` and `tidemill.read.your.writes` make a read wait for a later epoch.
 
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ use crate::server::persistent::unread::has_read;
 use crate::server::request::Request;
 
 /// The property of a query with the positions at which it reads its views, as JSON. It is forwarded to other servers.
-const POSITIONS: &str = "ksql.query.pull.positions";
+pub(super) const POSITIONS: &str = "ksql.query.pull.positions";
 /// The property of the scan of a view with the description of the rows that it needs. It is forwarded too.
 pub(crate) const SEEK: &str = "ksql.query.pull.seek";
 const MIN_LSN: &str = "tidemill.read.min.lsn";
@@ -38,10 +38,10 @@ const PAUSE: Duration = Duration::from_millis(5);
 pub(crate) type ChosenSnapshots = Mutex<BTreeMap<Arc<str>, Arc<StoreSnapshot>>>;
 
 /// The read settings of a query: its minimum source positions and its timeout.
-struct EpochDemands {
+pub(super) struct EpochDemands {
     positions: SourceMarks,
-    min_lsn: Option<u64>,
-    reads_own_writes: bool,
+    pub(super) min_lsn: Option<u64>,
+    pub(super) reads_own_writes: bool,
     timeout: Duration,
     clock: SystemClock,
     began: Duration,
@@ -55,7 +55,7 @@ fn parse_lsn(text: &str) -> Option<u64> {
 }
 
 impl EpochDemands {
-    fn of(properties: &Properties) -> Result<Self, QueryError> {
+    pub(super) fn of(properties: &Properties) -> Result<Self, QueryError> {
         let given =
             |name: &str| properties.get(name).map(|value| value.trim()).filter(|value| !value.is_empty());
         let lsn = |text: &str| {
@@ -91,7 +91,7 @@ impl EpochDemands {
     }
 
     /// Pauses before the next attempt, and returns whether there is time for one.
-    fn pause(&self, request: &Request) -> bool {
+    pub(super) fn pause(&self, request: &Request) -> bool {
         let has_time = self.clock.now().monotonic < self.began + self.timeout;
         if !has_time || request.must_not_wait || request.is_abandoned() {
             return false;
@@ -152,15 +152,13 @@ impl<'a> ViewRead<'a> {
         while !application.open_partitions(STORE).is_empty() {
             let ends = match &input_ends {
                 Some(ends) => ends,
-                None => input_ends.insert(self.input_ends(self.view)?),
+                None => input_ends.insert(self.required_offsets(self.view)?),
             };
             let status = application.epoch_status();
             let sources = status.as_ref().and_then(|status| status.sources.as_ref());
             if let Some((status, sources)) = status.as_ref().zip(sources)
                 && self.demands.accepts(sources, status.follows_source)
-                && ends
-                    .iter()
-                    .all(|(partition, end)| status.read_offsets.get(partition).copied().unwrap_or(0) >= *end)
+                && has_reached(status, ends)
                 && let Some(snapshot) = application.snapshot(&self.demands.positions_for(sources))
             {
                 self.note_problems(status, sources);
@@ -197,6 +195,27 @@ impl<'a> ViewRead<'a> {
         }
     }
 
+    /// Returns the offsets that a view must have read before the query reads it.
+    fn required_offsets(&self, view: &RunningQuery) -> Result<Offsets, QueryError> {
+        let mut offsets = self.takeover_offsets(view)?;
+        offsets.extend(self.input_ends(view)?);
+        Ok(offsets)
+    }
+
+    /// Waits until the query that a view's query replaces has closed, and returns the offsets that it may have shown.
+    fn takeover_offsets(&self, view: &RunningQuery) -> Result<Offsets, QueryError> {
+        let mut known = view.takeover.known_offsets(&view.started);
+        loop {
+            if let Some(offsets) = known {
+                return Ok(offsets);
+            }
+            if !self.demands.pause(self.request) {
+                return Err(QueryError::CuttingOver { name: view.started.query.sink.name.to_string() });
+            }
+            known = block_in_place(|| view.takeover.advance(&self.queries.context, &view.started))?;
+        }
+    }
+
     /// Returns the offsets that a view must have read to include all writes so far, if the query demands that. The views that
     /// it reads must have them first.
     fn input_ends(&self, view: &RunningQuery) -> Result<Offsets, QueryError> {
@@ -216,10 +235,17 @@ impl<'a> ViewRead<'a> {
         Ok(block_in_place(|| ends(&self.queries.context.admin, &plan.topics()))?)
     }
 
-    /// Waits until a view, on any server, has committed all writes so far.
+    /// Waits until the view, on any server, has read the required offsets.
+    pub(super) fn await_own_inputs(&self) -> Result<(), QueryError> {
+        self.await_inputs(self.view)
+    }
+
     fn await_inputs(&self, view: &RunningQuery) -> Result<(), QueryError> {
-        let ends = self.input_ends(view)?;
-        let has_committed = || has_read(&self.queries.context, view.application_id(), &ends).unwrap_or(false);
+        let ends = self.required_offsets(view)?;
+        let has_committed = || match view.epoch_status() {
+            Some(status) => has_reached(&status, &ends),
+            None => has_read(&self.queries.context, view.application_id(), &ends).unwrap_or(false),
+        };
         while !ends.is_empty() && !block_in_place(has_committed) {
             if !self.demands.pause(self.request) {
                 return Err(self.late(false, None));
@@ -230,7 +256,7 @@ impl<'a> ViewRead<'a> {
 
     /// Returns the end offset of each partition at the epoch to read, for a view whose rows are only in its topic.
     pub(super) fn topic_ends(&self) -> Result<TopicCut, QueryError> {
-        self.await_inputs(self.view)?;
+        self.await_own_inputs()?;
         let follower = &self.queries.context.cuts;
         let ticket = follower.request_sync();
         let cut_topic = application_cut_topic(self.view.application_id());
@@ -259,144 +285,26 @@ impl<'a> ViewRead<'a> {
     }
 }
 
+/// Returns whether the latest epoch of a view has all records before these offsets.
+fn has_reached(status: &EpochStatus, offsets: &Offsets) -> bool {
+    offsets.iter().all(|(partition, end)| status.read_offsets.get(partition).copied().unwrap_or(0) >= *end)
+}
+
 impl PullQueries {
-    fn serving_view(&self, name: &str) -> Option<Arc<RunningQuery>> {
+    pub(super) fn serving_view(&self, name: &str) -> Option<Arc<RunningQuery>> {
         self.persistent.get(self.commands.current().serving_query(name)?.0)
-    }
-
-    /// Returns the states at which a view can be read, latest first.
-    fn readable_states(&self, view: &RunningQuery) -> Vec<SourceMarks> {
-        let follows_source;
-        let mut states: Vec<SourceMarks>;
-        if let Some(application) = local_application(view) {
-            follows_source = application.epoch_status().is_none_or(|status| status.follows_source);
-            states = application.recent_epochs();
-        } else {
-            let cut_topic = application_cut_topic(view.application_id());
-            let history = self.context.cuts.history();
-            follows_source = history.has_sources(&cut_topic);
-            let settled = history.settled(&cut_topic, &view.started.query.sink.topic.name);
-            states = settled.map(|cut| cut.sources.clone()).collect();
-        }
-        // The state that a view has restored does not name its source.
-        states.retain(|sources| !(follows_source && sources.is_empty()));
-        states
-    }
-
-    /// Keeps the chosen epochs of the views on this server, whose scans may start much later.
-    fn hold_snapshots(&self, views: &[Arc<RunningQuery>], request: &Request) -> Result<(), QueryError> {
-        let properties = self.commands.properties(&request.properties);
-        for view in views {
-            if let Some(application) = local_application(view) {
-                let demands = EpochDemands::of(&properties)?;
-                ViewRead { queries: self, view, request, demands }.local_state(application)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Chooses the positions at which a query reads its views, and adds them to its properties. If the views of a source have
-    /// none in common in time, each is read at its latest epoch, with a warning.
-    pub(crate) fn align_views<'a>(
-        &self,
-        names: impl Iterator<Item = &'a str>,
-        request: &mut Request,
-    ) -> Result<(), QueryError> {
-        let mut views: Vec<_> = names.filter_map(|name| self.serving_view(name)).collect();
-        views.retain(|view| view.started.runs_in_epochs());
-        if views.len() < 2 {
-            return Ok(());
-        }
-        let demands = EpochDemands::of(&self.commands.properties(&request.properties))?;
-        if demands.reads_own_writes {
-            for view in &views {
-                let demands = EpochDemands::of(&self.commands.properties(&request.properties))?;
-                ViewRead { queries: self, view, request, demands }.await_inputs(view)?;
-            }
-        }
-        let needs_cuts =
-            demands.reads_own_writes || views.iter().any(|view| local_application(view).is_none());
-        let ticket = needs_cuts.then(|| self.context.cuts.request_sync());
-        let mut floors = BTreeMap::new();
-        loop {
-            if ticket.is_none_or(|ticket| self.context.cuts.is_synced(ticket)) {
-                let states: Vec<Vec<SourceMarks>> =
-                    views.iter().map(|view| self.readable_states(view)).collect();
-                if let Some(positions) = common_positions(&states, &mut floors, demands.min_lsn) {
-                    let json =
-                        serde_json::to_string(&positions).expect("numbers and strings can be serialized");
-                    request.properties.insert(POSITIONS.to_owned(), json);
-                    return self.hold_snapshots(&views, request);
-                }
-            }
-            if !demands.pause(request) {
-                request.inherited.note(
-                    "the views were read at different states of their source, because one of them is behind; see SHOW \
-                     MATERIALIZED VIEWS",
-                );
-                return Ok(());
-            }
-        }
     }
 }
 
 /// Returns the application of a view whose store is on this server.
-fn local_application(view: &RunningQuery) -> Option<&Application> {
+pub(super) fn local_application(view: &RunningQuery) -> Option<&Application> {
     let (_, application) = view.kept().ok()??;
     application.epoch_status().map(|_| application)
 }
 
-/// Returns a position of each source that all its views have, given the `states` of each view, latest first. `floors` keeps
-/// the latest position that any view of a source had at the first call, or `min_position`; no earlier one is chosen.
-fn common_positions(
-    states: &[Vec<SourceMarks>],
-    floors: &mut BTreeMap<String, u64>,
-    min_position: Option<u64>,
-) -> Option<SourceMarks> {
-    let mut groups: BTreeMap<&String, Vec<&[SourceMarks]>> = BTreeMap::new();
-    for of_view in states {
-        let latest = of_view.first()?;
-        if let Some(source) = latest.keys().next().filter(|_| latest.len() == 1) {
-            groups.entry(source).or_default().push(of_view);
-        }
-    }
-    let mut positions = SourceMarks::new();
-    for (source, views) in groups.into_iter().filter(|(_, views)| views.len() > 1) {
-        let position = |state: &SourceMarks| state.get(source).map(|mark| mark.position);
-        let latest = views.iter().filter_map(|states| position(&states[0])).chain(min_position).max()?;
-        let floor = *floors.entry(source.clone()).or_insert(latest);
-        let is_common = |state: &&SourceMarks| {
-            let wanted = position(state);
-            wanted >= Some(floor)
-                && views.iter().all(|states| states.iter().any(|other| position(other) == wanted))
-        };
-        positions.extend(views[0].iter().find(is_common)?.clone());
-    }
-    Some(positions)
-}
-
 #[cfg(test)]
 mod tests {
-    use tidemill_cuts::SourceMark;
-
     use super::*;
-
-    fn states(positions: &[u64]) -> Vec<SourceMarks> {
-        let state =
-            |position: &u64| [("shop".to_owned(), SourceMark { position: *position, time_ms: 0 })].into();
-        positions.iter().map(state).collect()
-    }
-
-    #[test]
-    fn the_common_position_is_not_before_the_latest_epoch_of_a_view() {
-        let mut floors = BTreeMap::new();
-        let mut common = |one: &[u64], other: &[u64]| {
-            common_positions(&[states(one), states(other)], &mut floors, None)
-                .map(|marks| marks["shop"].position)
-        };
-        assert_eq!(common(&[5, 3], &[4, 3]), None);
-        assert_eq!(common(&[9, 6, 5, 3], &[7, 6, 4, 3]), Some(6));
-    }
 
     #[test]
     fn an_lsn_has_two_hexadecimal_halves() {

@@ -1,5 +1,7 @@
-//! Pull queries over tables: `table_rows` reads the current rows, and `routing` finds the servers that hold them.
+//! Pull queries over tables: `table_rows` reads the current rows, and `routing` finds the servers that hold them. For views,
+//! `epochs` chooses the state to read, and `alignment` one that several views have in common.
 
+mod alignment;
 pub(super) mod epochs;
 pub(super) mod routing;
 pub(super) mod table_rows;

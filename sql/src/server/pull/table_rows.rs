@@ -231,7 +231,8 @@ impl PullQueries {
             let session = self.commands.current();
             let running = session.serving_query(&name).and_then(|(id, _)| self.persistent.get(id));
             let Some(running) = running.filter(|_| visited.insert(Arc::clone(&name))) else { continue };
-            if !running.tally().warnings().is_empty() {
+            let has_epoch_warnings = running.epoch_status().is_some_and(|status| !status.warnings.is_empty());
+            if has_epoch_warnings || !running.tally().warnings().is_empty() {
                 return true;
             }
             unvisited.extend(views_of(&running));

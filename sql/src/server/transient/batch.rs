@@ -172,7 +172,7 @@ impl BatchQueries {
             client: request.client_token.clone(),
         };
         let mut request = scan_request(request);
-        self.pull.align_views(query.sources.iter().map(String::as_str), &mut request)?;
+        self.pull.align_views(&query, &mut request)?;
         // Some rows are read after the response has started.
         request.client_token = None;
         let reader: Arc<dyn SourceReader> =

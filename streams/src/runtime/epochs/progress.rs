@@ -9,13 +9,17 @@
 //!
 //! A task is *readable* once it has been at a cut. For the first time, it must also have read the other topics to the ends
 //! that they had when it started.
+//!
+//! While compaction has left gaps in the processed records, no target is a cut, and the epoch continues with the next one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_client::{BlockingConsumer, TopicPartition};
-use tidemill_cuts::{AppendTimes, Cut, CutFollower, CutSelector, CutSubscription, ReadPartition, Target};
+use tidemill_cuts::{
+    AppendTimes, CompactionGaps, Cut, CutFollower, CutSelector, CutSubscription, ReadPartition, Target,
+};
 use tidemill_environment::Now;
 
 use super::output::CommitCut;
@@ -23,6 +27,7 @@ use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::status::Status;
 use crate::runtime::task::stream_task::Task;
 use crate::state::EpochStatus;
+use crate::topology::EpochOptions;
 
 /// An epoch that lasts longer is committed in parts, so that its transaction does not time out.
 const MAX_UNCOMMITTED: Duration = Duration::from_secs(3);
@@ -40,9 +45,11 @@ struct InputEnds {
 pub(crate) struct EpochProgress {
     follower: Arc<CutFollower>,
     subscription: Arc<CutSubscription>,
+    captured_topics: BTreeSet<Arc<str>>,
     selector: CutSelector,
     target: Option<Target>,
     append_times: AppendTimes,
+    gaps: CompactionGaps,
     /// Whether the task must not choose a target before the requested sync is complete.
     needs_sync: bool,
     /// The topics that had no record at the last required sync, so that a publisher may have announced them since.
@@ -69,7 +76,7 @@ pub(crate) struct EpochProgress {
 impl EpochProgress {
     /// Starts with a task that has its partitions. `is_at_cut` tells whether its last commit was at a cut.
     pub(crate) fn new(
-        follower: &Arc<CutFollower>,
+        options: &EpochOptions,
         task: &Task,
         is_at_cut: bool,
         status: &Arc<Status>,
@@ -80,11 +87,13 @@ impl EpochProgress {
         let status = Arc::downgrade(status);
         let wake = move || status.upgrade().iter().for_each(|status| status.wake_threads());
         let mut progress = Self {
-            follower: Arc::clone(follower),
-            subscription: follower.subscribe(topics, wake),
+            follower: Arc::clone(&options.follower),
+            subscription: options.follower.subscribe(topics, wake),
+            captured_topics: options.captured_topics.clone(),
             selector: CutSelector::default(),
             target: None,
             append_times: AppendTimes::default(),
+            gaps: CompactionGaps::default(),
             needs_sync: false,
             empty_topics: BTreeSet::new(),
             may_have_new_publishers: true,
@@ -123,14 +132,27 @@ impl EpochProgress {
         }
     }
 
+    fn update_gaps(&mut self, task: &Task, consumer: &BlockingConsumer) {
+        self.gaps.update(consumer, |partition| {
+            let input = task.inputs().find(|input| input.partition == *partition);
+            input.map_or(i64::MAX, |input| input.read_offset(consumer))
+        });
+        self.is_closing &= !self.gaps.are_open();
+    }
+
     /// Returns whether a cut has arrived that the task can act on at once.
     pub(crate) fn has_news(&self, task: &Task, consumer: &BlockingConsumer) -> bool {
         self.subscription.has_news()
             && (self.append_times.is_sync_complete(&self.follower) || self.may_choose(task, consumer))
     }
 
+    /// Returns whether the epoch can end at the current target.
+    fn can_close(&self) -> bool {
+        self.is_readable && !self.gaps.are_open()
+    }
+
     fn may_choose(&self, task: &Task, consumer: &BlockingConsumer) -> bool {
-        let must_commit = self.is_closing || (self.must_publish && self.is_readable);
+        let must_commit = self.is_closing || (self.must_publish && self.can_close());
         let is_free = |target: &Target| {
             has_reached(task, consumer, &target.limits) && !(must_commit && target.is_complete)
         };
@@ -147,6 +169,7 @@ impl EpochProgress {
         consumer: &BlockingConsumer,
         now: Now,
     ) -> Result<(), ThreadError> {
+        self.update_gaps(task, consumer);
         self.check_stall(task, consumer, now);
         let is_governed =
             |partition| self.target.as_ref().is_some_and(|target| target.limits.contains_key(partition));
@@ -210,6 +233,10 @@ impl EpochProgress {
             let partitions: Vec<TopicPartition> =
                 task.inputs().map(|input| input.partition.clone()).collect();
             let offsets = consumer.end_offsets(&partitions).map_err(ThreadError::of_offsets)?;
+            // An earlier owner that has committed a part of an epoch may have passed gaps.
+            if !self.is_readable && task.inputs().any(|input| input.consumed > 0) {
+                self.gaps.assume(&offsets);
+            }
             self.ends = Some(InputEnds { time_ms: wall_ms, offsets });
             return Ok(());
         };
@@ -267,6 +294,9 @@ impl EpochProgress {
 
     /// Returns whether the processed records are a cut. The processors may still have work to do for them.
     fn is_at_cut(&self, task: &Task, consumer: &BlockingConsumer) -> bool {
+        if self.gaps.are_open() {
+            return false;
+        }
         let Some(target) = &self.target else { return self.began_at_cut };
         let has_backfilled = || {
             let Some(ends) = self.ends.as_ref().filter(|_| !self.may_have_new_publishers) else {
@@ -292,8 +322,9 @@ impl EpochProgress {
         is_due: bool,
         now: Duration,
     ) -> Result<bool, ThreadError> {
+        self.update_gaps(task, consumer);
         let is_at_cut = self.is_at_cut(task, consumer);
-        self.is_closing |= self.is_readable && is_due && task.needs_commit();
+        self.is_closing |= self.can_close() && is_due && task.needs_commit();
         self.is_closing |= is_at_cut && self.must_publish && self.target.is_some();
         if self.is_closing && is_at_cut && task.finish_work().map_err(ThreadError::Task)? {
             task.require_commit();
@@ -346,8 +377,8 @@ impl EpochProgress {
     }
 
     /// Returns whether the task waits for something other than the commit interval.
-    pub(crate) fn is_closing(&self) -> bool {
-        self.is_closing
+    pub(crate) fn awaits_cut(&self) -> bool {
+        self.is_closing || (self.is_readable && self.gaps.are_open())
     }
 
     /// Notes that the task does not advance on purpose.
@@ -362,6 +393,8 @@ impl EpochProgress {
             status.follows_source = target.cut_topics.iter().any(|cut_topic| history.has_sources(cut_topic));
             status.cut_topics = target.cut_topics.iter().cloned().collect();
             status.warnings = target.warnings();
+            let written = self.captured_topics.difference(&self.empty_topics);
+            status.warnings.extend(written.filter_map(|topic| target.missing_cuts_warning(topic)));
         }
         if now >= self.progressed_at + STALL_WARNING {
             status.warnings.push(self.follower.stall_warning(&status.cut_topics));

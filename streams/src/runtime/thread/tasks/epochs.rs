@@ -35,8 +35,7 @@ impl ThreadTasks {
                 }
             })?;
         self.sender.cut_output = Some(output);
-        let progress =
-            EpochProgress::new(&options.follower, task, is_at_cut, &context.status, context.clock.now());
+        let progress = EpochProgress::new(options, task, is_at_cut, &context.status, context.clock.now());
         let cut = progress.cut(true);
         self.epochs = Some(progress);
         self.report_epochs();
@@ -106,7 +105,7 @@ impl ThreadTasks {
         };
         if !is_paused && progress.has_news(task, consumer) {
             Duration::ZERO
-        } else if task.needs_commit() && !progress.is_closing() {
+        } else if task.needs_commit() && !progress.awaits_cut() {
             until_commit
         } else {
             Duration::MAX
