@@ -17,7 +17,7 @@ use tidemill_client::{
 use tokio::sync::Notify;
 
 use crate::history::CutHistory;
-use crate::record::{Cut, is_cut_topic};
+use crate::record::{Cut, is_connector_cut_topic, is_cut_topic};
 
 /// A new cut topic is read from this many offsets before its end. Transaction markers are among them.
 const TAIL_OFFSETS: i64 = 256;
@@ -159,6 +159,11 @@ impl CutFollower {
         let cause = match &self.shared.syncs.lock().error {
             Some(error) => format!("the cuts of its input cannot be read: {error}"),
             None if cut_topics.is_empty() => "its input cannot be fetched".to_owned(),
+            None if !cut_topics.iter().any(|name| is_connector_cut_topic(name)) => format!(
+                "it waits for a cut in {}. The view that it reads is backfilling, paused, being replaced or waiting for its \
+                 own input; see SHOW MATERIALIZED VIEWS",
+                cut_topics.join(" and ")
+            ),
             None => format!(
                 "it waits for a cut in {}. Its source is in a snapshot, a repair or a large transaction, is catching up after \
                  a restart or on reselected values, or has stopped; see the status of that source. If the source was deleted, \

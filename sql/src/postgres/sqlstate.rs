@@ -100,6 +100,7 @@ const PATTERNS: &[(&str, &str)] = &[
     ("*tidemill.batch.memory.bytes", "53200"),
     ("*tidemill.batch.timeout.ms", CANCELED),
     ("*raise tidemill.read.timeout.ms", CANCELED),
+    ("*; retry the query", SERIALIZATION_FAILURE),
     ("*planning was canceled", CANCELED),
     ("the values take more", LIMIT_EXCEEDED),
     ("* not supported", UNSUPPORTED),

@@ -8,6 +8,7 @@ import os
 import random
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import psycopg
@@ -106,18 +107,24 @@ class History:
             for query, states in self.committed.items():
                 states.append(result(self.database, query))
 
+    def read_without_notice(self, connection, query):
+        """Records the result of a read, unless it warns: it then claims no state."""
+        notices = []
+        connection.add_notice_handler(notices.append)
+        try:
+            rows = result(connection, query)
+        finally:
+            connection.remove_notice_handler(notices.append)
+        if not notices:
+            self.seen[query].append(rows)
+
     def read_all(self):
-        """Reads through each server in turn. A read may fail or warn, and then claims no state."""
+        """Reads through each server in turn. A read may fail."""
         for server in self.deployment.servers:
             try:
                 with server.connect(autocommit=True) as connection:
-                    notices = []
-                    connection.add_notice_handler(notices.append)
                     for query in READS:
-                        notices.clear()
-                        rows = result(connection, query)
-                        if not notices:
-                            self.seen[query].append(rows)
+                        self.read_without_notice(connection, query)
             except psycopg.Error:
                 continue
 
@@ -233,6 +240,32 @@ class Lifetime(unittest.TestCase):
         self.history.await_final_state(self.target)
         self.assertEqual(self.history.violations(), [])
 
+    def test_views_stay_aligned_while_one_of_them_restarts(self):
+        query = "SELECT * FROM saved, spent"
+        seen = self.history.seen[query]
+        failures = set()
+
+        def read_or_fail():
+            try:
+                with self.sql.connect(autocommit=True) as connection:
+                    self.history.read_without_notice(connection, query)
+            except psycopg.Error as error:
+                failures.add(error.sqlstate)
+
+        with Periodic(self.history.transfer, 0.03):
+            for statement in ["CREATE INDEX amounts ON spent (spent)", "DROP INDEX amounts"] * 2:
+                # Only a read that begins during the restart finds no running query.
+                with ThreadPoolExecutor(8) as threads:
+                    calls = [threads.submit(self.sql.execute, statement)]
+                    for _ in range(6):
+                        time.sleep(0.05)
+                        calls.append(threads.submit(read_or_fail))
+                for call in calls:
+                    call.result()
+        self.assertNotEqual(seen, [])
+        self.assertEqual([rows for rows in seen if rows not in self.history.committed[query]], [])
+        self.assertLessEqual(failures, {"40001", "57014"})
+
     def test_a_replacement_waits_for_an_input_that_is_behind(self):
         self.sql.execute("CREATE MATERIALIZED VIEW accounts AS SELECT id, balance FROM checking")
         eventually(lambda: read(self.sql, "SELECT * FROM accounts"))
@@ -314,9 +347,22 @@ class Waiting(unittest.TestCase):
         deployment.sql.execute(f"SET tidemill.read.min.lsn = '{database.execute('SELECT pg_current_wal_lsn()::text').fetchone()[0]}'")
         with self.assertRaisesRegex(psycopg.Error, "200 ms"):
             deployment.sql.execute("SELECT * FROM total")
-        deployment.sql.execute("SET tidemill.read.min.lsn = 'soon'")
         with self.assertRaisesRegex(psycopg.Error, "tidemill.read.min.lsn"):
-            deployment.sql.execute("SELECT * FROM total")
+            deployment.sql.execute("SET tidemill.read.min.lsn = 'soon'")
+
+    def test_a_read_that_has_waited_gets_the_warnings_of_its_rows(self):
+        sql = self.enterContext(Deployment(dialect=None)).sql
+        sql.execute("CREATE TABLE t (id INT PRIMARY KEY, n INT)")
+        sql.execute("CREATE MATERIALIZED VIEW shares AS SELECT id, 10 / n AS share FROM t")
+        sql.execute("SET tidemill.read.your.writes = true")
+        notices = []
+        sql.connection.add_notice_handler(lambda notice: notices.append(notice.message_primary))
+        for number in range(5):
+            for statement, share in [(f"INSERT INTO t VALUES ({number}, 0)", None), (f"UPDATE t SET n = 2 WHERE id = {number}", 5)]:
+                sql.execute(statement)
+                notices.clear()
+                self.assertEqual(read(sql, f"SELECT share FROM shares WHERE id = {number}"), [(share,)])
+                self.assertEqual("division by zero" in str(notices), share is None, notices)
 
     def test_a_session_reads_its_own_writes_and_no_partial_backfill(self):
         deployment = self.enterContext(Deployment(servers=2, dialect=None))

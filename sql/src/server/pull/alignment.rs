@@ -56,8 +56,13 @@ impl PullQueries {
     /// Chooses the positions at which a query reads its views, and adds them to its properties. If the views of a source have
     /// none in common in time, each is read at its latest epoch, with a warning.
     pub(crate) fn align_views(&self, query: &StandardQuery, request: &mut Request) -> Result<(), QueryError> {
-        let mut views: Vec<_> = query.sources.iter().filter_map(|name| self.serving_view(name)).collect();
-        views.retain(|view| view.started.runs_in_epochs());
+        if query.sources.len() < 2 && !query.repeats_a_table {
+            return Ok(());
+        }
+        let mut views = Vec::new();
+        for name in &query.sources {
+            views.extend(self.view_in_epochs(name, request)?);
+        }
         let is_remote = views.iter().any(|view| local_application(view).is_none());
         // The scans of a local view share a snapshot, but each scan of a remote one is a request, and counts as a view.
         if is_remote && query.repeats_a_table {

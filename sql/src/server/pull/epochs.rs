@@ -28,11 +28,13 @@ use crate::server::request::Request;
 pub(super) const POSITIONS: &str = "ksql.query.pull.positions";
 /// The property of the scan of a view with the description of the rows that it needs. It is forwarded too.
 pub(crate) const SEEK: &str = "ksql.query.pull.seek";
-const MIN_LSN: &str = "tidemill.read.min.lsn";
+pub(crate) const MIN_LSN: &str = "tidemill.read.min.lsn";
 const READ_YOUR_WRITES: &str = "tidemill.read.your.writes";
 const TIMEOUT: &str = "tidemill.read.timeout.ms";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
-const PAUSE: Duration = Duration::from_millis(5);
+/// A read pauses for a tenth of the time that it has waited, so that many waiting reads do not slow their views down.
+const MIN_PAUSE: Duration = Duration::from_millis(5);
+const MAX_PAUSE: Duration = Duration::from_millis(100);
 
 /// The snapshots that one query has chosen, by the name of their view, so that it reads each view at one epoch.
 pub(crate) type ChosenSnapshots = Mutex<BTreeMap<Arc<str>, Arc<StoreSnapshot>>>;
@@ -47,24 +49,21 @@ pub(super) struct EpochDemands {
     began: Duration,
 }
 
-/// Parses an LSN such as `16/B374D848`.
-fn parse_lsn(text: &str) -> Option<u64> {
-    let (high, low) = text.trim().split_once('/')?;
+/// Parses the value of [`MIN_LSN`], such as `16/B374D848`.
+pub(crate) fn parse_lsn(text: &str) -> Result<u64, QueryError> {
     let half = |digits: &str| u32::from_str_radix(digits, 16).ok().map(u64::from);
-    Some(half(high)? << 32 | half(low)?)
+    let lsn = text.trim().split_once('/').and_then(|(high, low)| Some(half(high)? << 32 | half(low)?));
+    lsn.ok_or_else(|| QueryError::InvalidLsn { key: MIN_LSN, text: text.to_owned() })
 }
 
 impl EpochDemands {
     pub(super) fn of(properties: &Properties) -> Result<Self, QueryError> {
         let given =
             |name: &str| properties.get(name).map(|value| value.trim()).filter(|value| !value.is_empty());
-        let lsn = |text: &str| {
-            parse_lsn(text).ok_or_else(|| QueryError::InvalidLsn { key: MIN_LSN, text: text.to_owned() })
-        };
         let clock = SystemClock::new();
         Ok(Self {
             positions: given(POSITIONS).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default(),
-            min_lsn: given(MIN_LSN).map(lsn).transpose()?,
+            min_lsn: given(MIN_LSN).map(parse_lsn).transpose()?,
             reads_own_writes: given(READ_YOUR_WRITES).is_some_and(|value| value.eq_ignore_ascii_case("true")),
             timeout: given(TIMEOUT)
                 .and_then(|millis| millis.parse().ok())
@@ -92,11 +91,11 @@ impl EpochDemands {
 
     /// Pauses before the next attempt, and returns whether there is time for one.
     pub(super) fn pause(&self, request: &Request) -> bool {
-        let has_time = self.clock.now().monotonic < self.began + self.timeout;
-        if !has_time || request.must_not_wait || request.is_abandoned() {
+        let waited = self.clock.now().monotonic - self.began;
+        if waited >= self.timeout || request.must_not_wait || request.is_abandoned() {
             return false;
         }
-        block_in_place(|| std::thread::sleep(PAUSE));
+        block_in_place(|| std::thread::sleep((waited / 10).clamp(MIN_PAUSE, MAX_PAUSE)));
         true
     }
 }
@@ -227,9 +226,9 @@ impl<'a> ViewRead<'a> {
         }
         let plan = &view.started.query.plan;
         for source in plan.sources().into_iter().filter(|source| source.is_view()) {
-            match self.queries.serving_view(&source.name) {
-                Some(upstream) if upstream.started.runs_in_epochs() => self.await_inputs(&upstream)?,
-                _ => return Err(QueryError::CannotWait { name: source.name.to_string() }),
+            match self.queries.view_in_epochs(&source.name, self.request)? {
+                Some(upstream) => self.await_inputs(&upstream)?,
+                None => return Err(QueryError::CannotWait { name: source.name.to_string() }),
             }
         }
         Ok(block_in_place(|| ends(&self.queries.context.admin, &plan.topics()))?)
@@ -290,12 +289,6 @@ fn has_reached(status: &EpochStatus, offsets: &Offsets) -> bool {
     offsets.iter().all(|(partition, end)| status.read_offsets.get(partition).copied().unwrap_or(0) >= *end)
 }
 
-impl PullQueries {
-    pub(super) fn serving_view(&self, name: &str) -> Option<Arc<RunningQuery>> {
-        self.persistent.get(self.commands.current().serving_query(name)?.0)
-    }
-}
-
 /// Returns the application of a view whose store is on this server.
 pub(super) fn local_application(view: &RunningQuery) -> Option<&Application> {
     let (_, application) = view.kept().ok()??;
@@ -309,7 +302,7 @@ mod tests {
     #[test]
     fn an_lsn_has_two_hexadecimal_halves() {
         assert_eq!(
-            ["16/B374D848", "0/0", "16", "1/100000000"].map(parse_lsn),
+            ["16/B374D848", "0/0", "16", "1/100000000"].map(|text| parse_lsn(text).ok()),
             [Some(0x16_B374_D848), Some(0), None, None]
         );
     }

@@ -6,7 +6,6 @@
 //! A table that no query materializes, such as a plain `CREATE TABLE` over a topic, is read from its topic by
 //! the receiving server. ksqlDB rejects such queries. So is a view that only appends.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::{AnswerRow, KeyPartitions, Pages, TopicScan};
 use tidemill_sql_ksql::engine::{PullRules, QueryError};
 use tidemill_sql_standard::{BatchEngine, Offsets};
-use tidemill_streams::ApplicationState;
+use tidemill_streams::{ApplicationState, StateError};
 use tokio::sync::mpsc;
 use tokio::task::{block_in_place, spawn_blocking};
 use tokio::time::error::Elapsed;
@@ -27,7 +26,6 @@ use super::routing::SharedTable;
 use crate::server::cluster::forwarding;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
-use crate::server::disclosure::Disclosure;
 use crate::server::keys::MAX_LAG;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::running_query::RunningQuery;
@@ -148,36 +146,6 @@ async fn stream_rows(mut pages: Pages, rows: mpsc::Sender<AnswerRow>) {
     let _ = rows.send(AnswerRow::failed(&failure)).await;
 }
 
-/// Passes the warnings and the error of the query that maintains a table on to its reader.
-fn inherit_problems(
-    context: &ServerContext,
-    maintainer: &RunningQuery,
-    is_starting: bool,
-    source: &Source,
-    request: &Request,
-) -> Result<(), QueryError> {
-    let name = &source.name;
-    // Most queries have no message, and then need no authorization.
-    let disclosure = || Disclosure::of(context, &request.caller, &maintainer.started.query.plan);
-    if let Some(error) = maintainer.permanent_error() {
-        let message =
-            QueryError::MaintainerFailing { name: name.to_string(), error: disclosure().error(error) };
-        // The stale state would be mistaken for a current copy of the database, or the store is not open.
-        if source.has_change_events() || is_starting {
-            return Err(message);
-        }
-        request.inherited.note(&message.to_string());
-    }
-    let mut warnings = maintainer.tally().warnings();
-    if !warnings.is_empty() {
-        warnings = disclosure().warnings(warnings);
-    }
-    for warning in warnings.into_iter().chain(maintainer.skipped_gaps()) {
-        request.inherited.note(&format!("in the query that maintains `{name}`, {warning}"));
-    }
-    Ok(())
-}
-
 /// Reads the current rows of tables.
 pub(crate) struct PullQueries {
     pub(crate) context: Arc<ServerContext>,
@@ -219,25 +187,18 @@ impl PullQueries {
         }
     }
 
-    /// Returns whether any view that a query reads, directly or not, has a warning on this server.
-    fn reads_view_with_warnings(&self, query: &RunningQuery) -> bool {
-        let views_of = |query: &RunningQuery| -> Vec<Arc<str>> {
-            let views = query.started.query.plan.sources().into_iter().filter(|source| source.is_view());
-            views.map(|view| Arc::clone(&view.name)).collect()
-        };
-        let mut unvisited = views_of(query);
-        let mut visited = BTreeSet::new();
-        while let Some(name) = unvisited.pop() {
-            let session = self.commands.current();
-            let running = session.serving_query(&name).and_then(|(id, _)| self.persistent.get(id));
-            let Some(running) = running.filter(|_| visited.insert(Arc::clone(&name))) else { continue };
-            let has_epoch_warnings = running.epoch_status().is_some_and(|status| !status.warnings.is_empty());
-            if has_epoch_warnings || !running.tally().warnings().is_empty() {
-                return true;
-            }
-            unvisited.extend(views_of(&running));
+    /// Returns the query of a view that runs in epochs, and waits for one that restarts. Returns `None` for any other name.
+    pub(super) fn view_in_epochs(
+        &self,
+        name: &str,
+        request: &Request,
+    ) -> Result<Option<Arc<RunningQuery>>, QueryError> {
+        let session = self.commands.current();
+        let runs_in_epochs = session.serving_query(name).is_some_and(|(_, started)| started.runs_in_epochs());
+        match session.catalog().source(name).filter(|_| runs_in_epochs) {
+            Some(view) => Ok(self.serving(view, request)?.maintainer),
+            None => Ok(None),
         }
-        false
     }
 
     /// Finds the query that holds the rows of a table, and waits for one that is being handed over.
@@ -321,19 +282,17 @@ impl PullQueries {
         {
             let is_starting =
                 kept.is_some_and(|(_, application)| application.state() == ApplicationState::Starting);
-            inherit_problems(&self.context, maintainer, is_starting, source, request)?;
-            if self.reads_view_with_warnings(maintainer) {
-                let name = &source.name;
-                request
-                    .inherited
-                    .note(&format!("`{name}` reads a view that has warnings; see SHOW MATERIALIZED VIEWS"));
-            }
+            self.inherit_error(maintainer, is_starting, source, request)?;
         }
         let view = maintainer.as_ref().map(|running| ViewRead::of(self, running, properties, request));
         let view = view.transpose()?.flatten();
+        let inherit_warnings =
+            || maintainer.iter().for_each(|running| self.inherit_warnings(running, request));
         let Some((kept, application)) = kept else {
             return match (may_read_topic, maintainer.is_some() && source.is_view()) {
-                (true, true) => self.appended_rows(query, view.as_ref(), request),
+                (true, true) => {
+                    self.appended_rows(query, view.as_ref(), request).inspect(|_| inherit_warnings())
+                }
                 (true, false) => {
                     Ok(StartedRead::of(self.latest_rows(query, source, request)?)?.stream_rows())
                 }
@@ -358,7 +317,14 @@ impl PullQueries {
             own: self.context.advertised_address(),
             http: &self.context.config.http,
         };
-        let begun = table.begin()?;
+        // A store that closes during the read belongs to a query that restarts.
+        let begun = table.begin().map_err(|error| match error {
+            QueryError::State(StateError::NotOpen { .. }) => {
+                QueryError::Restoring { name: source.name.to_string() }
+            }
+            other => other,
+        })?;
+        inherit_warnings();
         // If a rebuild cut over meanwhile, the old query has stopped and its rows may be incomplete.
         if self.commands.has_moved(source) {
             return Err(moved());

@@ -6,6 +6,7 @@ use tidemill_sql_ksql::ast::Statement;
 use tidemill_text::nearest;
 
 use crate::server::keys::{KEYS, STREAMS, check_streams_values, full_name, is_per_query, is_prohibited};
+use crate::server::pull::epochs::{MIN_LSN, parse_lsn};
 use crate::server::request::RequestError;
 
 /// A misspelling of one of these is an error; any other unknown name causes a warning.
@@ -71,6 +72,9 @@ pub(crate) fn set(properties: &mut Properties, name: &str, value: &str) -> Resul
     }
     if !is_per_query(&full) {
         return Ok(vec![Warning::no_effect(name, "Set it in the server's configuration file.").to_string()]);
+    }
+    if full == MIN_LSN && !value.trim().is_empty() {
+        parse_lsn(value).map_err(|error| invalid(&error))?;
     }
     check_streams_values(settings.values()).map_err(|error| invalid(&error))?;
     properties.extend(settings.values().clone());
