@@ -13,19 +13,21 @@ use crate::sql_server::SqlServer;
 
 const ROWS: u64 = 1_000_000;
 const ROWS_PER_CUSTOMER: u64 = 10;
-const QUERIES: u64 = 10_000;
+const SEEK_QUERIES: u64 = 10_000;
+/// A join is planned for each execution.
+const JOIN_QUERIES: u64 = 1_000;
 const VIEW: &str = "CREATE MATERIALIZED VIEW v AS SELECT id, customer, amount * 2 AS amount, note FROM t; CREATE INDEX ON v (customer);";
 /// The variable `k` is both an id and a customer.
-const READS: [(&str, &str); 5] = [
+const SEEKS: [(&str, &str); 4] = [
     ("reads/key lookup", "SELECT * FROM v WHERE id = :k"),
     ("reads/range of ten keys", "SELECT * FROM v WHERE id BETWEEN :k AND :last"),
     ("reads/first page", "SELECT * FROM v ORDER BY id LIMIT 10"),
     ("reads/indexed filter", "SELECT * FROM v WHERE customer = :k"),
-    (
-        "reads/join of ten rows",
-        "SELECT a.id, b.note FROM v a JOIN v b ON b.id = a.customer WHERE a.id BETWEEN :k AND :last",
-    ),
 ];
+const JOIN: (&str, &str) = (
+    "reads/join of ten rows",
+    "SELECT a.id, b.note FROM v a JOIN v b ON b.id = a.customer WHERE a.id BETWEEN :k AND :last",
+);
 
 fn sample(ran: &Ran) -> Sample {
     let queries = ran.records as f64;
@@ -36,7 +38,7 @@ fn sample(ran: &Ran) -> Sample {
 }
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
-    if !READS.iter().any(|(name, _)| bench.wants(name)) {
+    if !SEEKS.iter().chain([&JOIN]).any(|(name, _)| bench.wants(name)) {
         return Ok(());
     }
     let rows = bench.settings.records(ROWS);
@@ -69,8 +71,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
             "the count of a customer's rows is {count:?}"
         );
         let file = bench.folder("read.sql");
-        let queries = bench.settings.records(QUERIES);
-        for (name, query) in READS {
+        for (name, query) in SEEKS.into_iter().chain([JOIN]) {
+            let queries = bench.settings.records(if name == JOIN.0 { JOIN_QUERIES } else { SEEK_QUERIES });
             let script = format!("\\set k random(0, {customers} - 1)\n\\set last :k + 9\n{query};");
             bench.compare(Plan::new(name, "Postgres").warm_ups(1), |side| {
                 if side == Side::Peer {

@@ -15,6 +15,8 @@ from system.support.files import TIDEMILL
 from system.support.ports import free_port
 from system.support.servers import Server, ServerGroup, start_postgres
 
+EXECUTIONS = os.environ.get("EXECUTION", "EPOCHS PARTITIONED").split()
+
 
 @functools.cache
 def postgres_port():

@@ -4,7 +4,7 @@ import datetime
 import random
 import unittest
 
-from system.views.deployment import Deployment, postgres
+from system.views.deployment import EXECUTIONS, Deployment, postgres
 from system.views.nexmark import QUERIES, in_postgres
 from system.views.oracle import Source, differences
 
@@ -45,13 +45,18 @@ def events():
 
 class Nexmark(unittest.TestCase):
     def test_all_queries_equal_postgres(self):
+        for execution in EXECUTIONS:
+            with self.subTest(execution):
+                self.check(execution)
+
+    def check(self, execution):
         with postgres() as database, Deployment() as deployment:
             for name, rows in events().items():
                 Source(deployment, database, name, STREAMS[name], partitions=2, properties=", TIMESTAMP='ts'").load(rows)
             Source(deployment, database, "side_input", "id BIGINT, label VARCHAR", keys=1).load([key, f"label {key}"] for key in range(100))
             for number, query in enumerate(QUERIES):
                 with self.subTest(number):
-                    deployment.sql.execute(f"CREATE MATERIALIZED VIEW q{number} AS {query}")
+                    deployment.sql.execute(f"CREATE MATERIALIZED VIEW q{number} WITH (EXECUTION='{execution}') AS {query}")
             queries = {f"q{number}": in_postgres(query) for number, query in enumerate(QUERIES)}
             self.assertEqual(len(queries), 23)
             self.assertEqual([name for name, query in queries.items() if not database.execute(query).fetchone()], [])

@@ -9,7 +9,7 @@ import unittest
 
 from system.support.commands import output_of
 from system.support.files import EXAMPLES
-from system.views.deployment import Deployment, postgres
+from system.views.deployment import EXECUTIONS, Deployment, postgres
 from system.views.oracle import Source, differences
 
 SCALE = "0.002"
@@ -103,6 +103,11 @@ def unique_rows(table, text):
 
 class TpcH(unittest.TestCase):
     def test_all_queries_equal_postgres(self):
+        for execution in EXECUTIONS:
+            with self.subTest(execution):
+                self.check(execution)
+
+    def check(self, execution):
         generated = json.loads(output_of(EXAMPLES / "tpch", SCALE))
         with postgres() as database, Deployment() as deployment:
             tables = {}
@@ -114,7 +119,7 @@ class TpcH(unittest.TestCase):
             queries = {f"q{number}": instantiate(*template, database) for number, template in enumerate(templates, 1)}
             self.assertEqual(len(queries), 22)
             for name, query in queries.items():
-                deployment.sql.execute(f"CREATE MATERIALIZED VIEW {name} AS {query}")
+                deployment.sql.execute(f"CREATE MATERIALIZED VIEW {name} WITH (EXECUTION='{execution}') AS {query}")
             self.assertEqual(differences(deployment, database, queries, 1800), [])
             before = {name: database.execute(query).fetchall() for name, query in queries.items()}
             for table, change in CHANGES:

@@ -95,6 +95,9 @@ class History:
         self.database = database
         self.committed = {query: [result(database, query)] for query in [*READS, *COPIES]}
         self.seen = {query: [] for query in self.committed}
+        # When each state was committed, and the start of each read of a view with its query and its rows.
+        self.commit_times = [time.monotonic()]
+        self.timed_reads = []
 
     def transfer(self):
         account = self.random.randint(1, ACCOUNTS)
@@ -106,17 +109,20 @@ class History:
             self.database.execute("UPDATE savings SET balance = balance + %s WHERE id = %s", [amount, account * 7 % ACCOUNTS + 1])
             for query, states in self.committed.items():
                 states.append(result(self.database, query))
+        self.commit_times.append(time.monotonic())
 
     def read_without_notice(self, connection, query):
         """Records the result of a read, unless it warns: it then claims no state."""
         notices = []
         connection.add_notice_handler(notices.append)
+        began = time.monotonic()
         try:
             rows = result(connection, query)
         finally:
             connection.remove_notice_handler(notices.append)
         if not notices:
             self.seen[query].append(rows)
+            self.timed_reads.append((began, query, rows))
 
     def read_all(self):
         """Reads through each server in turn. A read may fail."""
@@ -148,6 +154,15 @@ class History:
             reader = target if query in COPIES else self.deployment.sql
             eventually(lambda r=reader, q=query, s=states: require_equal(sorted(read(r, COPIES.get(q, q))), s[-1]), 120)
 
+    def greatest_ages(self):
+        """Returns for each query the longest time for which a result had been outdated when its read began, in milliseconds."""
+        ends = [*self.commit_times[1:], float("inf")]
+        outdated_at = {query: {str(rows): end for rows, end in zip(states, ends, strict=True)} for query, states in self.committed.items()}
+        ages = dict.fromkeys(READS, 0)
+        for began, query, rows in self.timed_reads:
+            ages[query] = round(max(ages[query], 1000 * (began - outdated_at[query].get(str(rows), began))))
+        return ages
+
     def violations(self):
         found = []
         for query, states in self.committed.items():
@@ -176,6 +191,8 @@ def run_round(seed, deployment, database, target):
         history.await_final_state(target)
     found = [f"seed {seed}: {violation}" for violation in history.violations()]
     print(f"seed {seed}: {sum(map(len, history.seen.values()))} reads, {len(found)} violations", *found, sep="\n", flush=True)
+    if not victim:
+        print("greatest age of each read, in ms:", *history.greatest_ages().values())
     return found
 
 

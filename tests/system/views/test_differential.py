@@ -13,13 +13,12 @@ import unittest
 import psycopg
 
 from system.support.files import discard_directory
-from system.views.deployment import Deployment, postgres
+from system.views.deployment import EXECUTIONS, Deployment, postgres
 from system.views.generator import Generator
 from system.views.oracle import Source, differences
 
 QUERIES_PER_ROUND = 25
 MAX_RESULT_ROWS = 500
-EXECUTIONS = os.environ.get("EXECUTION", "EPOCHS PARTITIONED").split()
 COLUMNS = "a INT, b INT, s VARCHAR"
 
 
