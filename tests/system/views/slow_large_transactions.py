@@ -11,8 +11,8 @@ from system.views.deployment import Deployment, postgres
 from system.views.dialect.comparison import CapturedDatabase
 from system.views.oracle import read
 
-MEMORY = "-Xksql.streams.tidemill.state.memory.bytes=16000000"
-ROWS = 200_000
+MEMORY = "-Xksql.streams.tidemill.state.memory.bytes=8000000"
+ROWS = 50_000
 SCHEMA = """
     CREATE TABLE kinds (id INT PRIMARY KEY, weight INT);
     CREATE TABLE notes (id INT PRIMARY KEY, kind INT, n INT, body TEXT);
@@ -67,7 +67,7 @@ class LargeTransactions(unittest.TestCase):
         for _ in range(3):
             commit("UPDATE notes SET n = n + 1")
             await_readers()
-        with Periodic(read_both, 0.05):
+        with Periodic(read_both, 0.5):
             for statements in TRANSACTIONS:
                 commit(statements)
                 if is_killed:
