@@ -21,7 +21,7 @@ SCHEMA = """
     INSERT INTO notes VALUES (0, 0, 0, 'first')"""
 WEIGHED = "SELECT notes.id, n * weight AS n, body FROM notes JOIN kinds ON kind = kinds.id"
 SUMMARY = "SELECT count(*) AS rows, sum(n) AS n, sum(length(body)) AS characters FROM {}"
-# The last transaction updates rows with TOASTed values while the TRUNCATE is still being retracted.
+# The source repairs the topic after the TRUNCATE, so the last transaction arrives as deletes and rows.
 TRANSACTIONS = [
     f"INSERT INTO notes SELECT n, n % 10, n, repeat(md5(n::text), 10) FROM generate_series(1, {ROWS}) n",
     "UPDATE kinds SET weight = id; UPDATE notes SET n = n + 1 WHERE id % 2 = 0",
