@@ -7,7 +7,7 @@
 use crate::config::{LogConfig, millis};
 use bytes::Bytes;
 use tidemill_protocol::records::{
-    BatchError, BatchHeader, NO_TIMESTAMP, RecordBatch, RecordRef, TimestampType,
+    BatchError, BatchHeader, NO_TIMESTAMP, RecordBatch, RecordRef, RecordSet, TimestampType,
 };
 
 /// Limit on the decompressed size of one batch, in bytes.
@@ -156,14 +156,14 @@ fn check_batch(
         return Err(ValidationError::TooLarge { size, limit });
     }
     check_header(batch.header(), origin)?;
-    let max_timestamp =
-        batch.largest_record_timestamp(MAX_UNCOMPRESSED_BYTES).map_err(ValidationError::Malformed)?;
+    let records = batch.records(MAX_UNCOMPRESSED_BYTES).map_err(ValidationError::Malformed)?;
+    let max_timestamp = records.largest_timestamp().map_err(ValidationError::Malformed)?;
     if max_timestamp != batch.header().max_timestamp {
         batch = batch.with_header(BatchHeader { max_timestamp, ..*batch.header() });
     }
-    check_timestamps(&batch, config, wall_ms)?;
+    check_timestamps(&batch, &records, config, wall_ms)?;
     if config.cleanup.compact && !batch.is_control() {
-        check_keys(&batch)?;
+        check_keys(&records)?;
     }
     Ok(batch)
 }
@@ -200,7 +200,12 @@ fn timestamp_fault(found: i64, min: i64, max: i64) -> String {
     }
 }
 
-fn check_timestamps(batch: &RecordBatch, config: &LogConfig, wall_ms: i64) -> Result<(), ValidationError> {
+fn check_timestamps(
+    batch: &RecordBatch,
+    records: &RecordSet,
+    config: &LogConfig,
+    wall_ms: i64,
+) -> Result<(), ValidationError> {
     if config.timestamp_type == TimestampType::LogAppendTime || batch.is_control() {
         return Ok(());
     }
@@ -214,17 +219,17 @@ fn check_timestamps(batch: &RecordBatch, config: &LogConfig, wall_ms: i64) -> Re
     let fault = |record: &RecordRef<'_>| {
         (!allowed(record.timestamp)).then(|| timestamp_fault(record.timestamp, min, max))
     };
-    let faults = find_faults(batch, fault)?;
+    let faults = find_faults(records, fault)?;
     if faults.is_empty() && allowed(largest) {
         return Ok(());
     }
     Err(ValidationError::InvalidTimestamp { found: largest, min, max, faults })
 }
 
-fn check_keys(batch: &RecordBatch) -> Result<(), ValidationError> {
+fn check_keys(records: &RecordSet) -> Result<(), ValidationError> {
     let fault =
         |record: &RecordRef<'_>| record.key.is_none().then(|| "a compacted topic needs keys".to_owned());
-    let faults = find_faults(batch, fault)?;
+    let faults = find_faults(records, fault)?;
     if faults.is_empty() {
         return Ok(());
     }
@@ -236,12 +241,11 @@ fn check_keys(batch: &RecordBatch) -> Result<(), ValidationError> {
 
 /// Decodes the records and collects the errors that `fault` reports.
 fn find_faults(
-    batch: &RecordBatch,
+    records: &RecordSet,
     fault: impl Fn(&RecordRef<'_>) -> Option<String>,
 ) -> Result<Vec<RecordFault>, ValidationError> {
-    let records = batch.records(MAX_UNCOMPRESSED_BYTES).map_err(ValidationError::Malformed)?;
     let mut faults = Vec::new();
-    for (batch_index, record) in (0..).zip(&records) {
+    for (batch_index, record) in (0..).zip(records) {
         let record = record.map_err(ValidationError::Malformed)?;
         if faults.len() < MAX_RECORD_FAULTS
             && let Some(message) = fault(&record)

@@ -1,13 +1,13 @@
 //! The four compression codecs of record batches. Decompression is always bounded by a caller-supplied limit.
 //!
-//! A decompressor checks any length in the input against the limit before allocating, and stops one byte
-//! after the limit. The output is readable by the Java client: gzip, snappy in xerial's stream framing (32
+//! A decompressor checks any length in the input against the limit before allocating, and stops
+//! at the limit. The output is readable by the Java client: gzip, snappy in xerial's stream framing (32
 //! KiB blocks), lz4 frames of independent 64 KiB blocks, and zstd frames.
 
 use super::{gzip, snappy_stream};
 use bytes::Bytes;
 use std::cell::Cell;
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead, Read, Write};
 use zstd::zstd_safe::{DCtx, ResetDirective};
 
 /// The codec of the records in a batch (producer and topic config `compression.type`).
@@ -165,13 +165,31 @@ pub fn decompress(codec: Compression, input: &[u8], limit: usize) -> Result<Byte
         Compression::None => read_bounded(input, limit),
         Compression::Gzip => gzip::decompress(input, limit),
         Compression::Snappy => snappy_stream::decompress(input, limit),
-        Compression::Lz4 => read_bounded(lz4_flex::frame::FrameDecoder::new(input), limit),
+        Compression::Lz4 => decompress_lz4(input, limit),
         Compression::Zstd => decompress_zstd(input, limit),
     };
     match output {
         Ok(Some(output)) => Ok(output.into()),
         Ok(None) => Err(CompressionError::TooLarge { codec: name, limit }),
         Err(source) => Err(CompressionError::Malformed { codec: name, source }),
+    }
+}
+
+/// Appends whole blocks to the output, which `read_to_end` would first grow in small steps and fill with zeros.
+fn decompress_lz4(input: &[u8], limit: usize) -> io::Result<Option<Vec<u8>>> {
+    let mut decoder = lz4_flex::frame::FrameDecoder::new(input);
+    let mut output = Vec::new();
+    loop {
+        let block = decoder.fill_buf()?;
+        let length = block.len();
+        if length == 0 {
+            return Ok(Some(output));
+        }
+        if length > limit - output.len() {
+            return Ok(None);
+        }
+        output.extend_from_slice(block);
+        decoder.consume(length);
     }
 }
 

@@ -158,8 +158,11 @@ impl RecordSet {
         }
     }
 
-    /// As [`Self::verify_lengths`], and also reads each timestamp. Returns the largest, or -1 if there is none.
-    pub(super) fn largest_timestamp(&self) -> Result<i64, BatchError> {
+    /// Returns the largest timestamp of the records, or -1 if there is none.
+    ///
+    /// # Errors
+    /// [`BatchError`] if the lengths of the records do not match their count.
+    pub fn largest_timestamp(&self) -> Result<i64, BatchError> {
         let mut records = self.iter();
         let mut largest = NO_TIMESTAMP;
         while records.index < self.origin.record_count {
