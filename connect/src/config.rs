@@ -7,7 +7,9 @@ use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, ProducerConfig, Properties, keys};
+use tidemill_client::{
+    AdminConfig, Compression, ConfigError, ConsumerConfig, ProducerConfig, Properties, keys,
+};
 use tidemill_config::{Catalog, Providers, Settings, Warning, resolve_references};
 use tidemill_connect_api::Config;
 use tidemill_http_server::{Endpoint, ServerConfig};
@@ -17,6 +19,10 @@ use crate::transforms::keys_with_prefix;
 use crate::{converters, nested_keys};
 
 const OFFSET_FILE: &str = "offset.storage.file.filename";
+/// The default `batch.size` for change events, if `buffer.memory` holds at least [`MIN_BUFFERED_BATCHES`] of them.
+const CHANGE_EVENT_BATCH_BYTES: u32 = 128 << 10;
+/// Each partition with unsent records occupies a whole batch.
+const MIN_BUFFERED_BATCHES: u64 = 256;
 
 /// The catalog of worker configuration keys, including the keys of the worker's Kafka clients.
 pub static KEYS: LazyLock<Catalog> = LazyLock::new(|| {
@@ -251,10 +257,20 @@ impl WorkerConfig {
         ProducerConfig::from_properties(&properties)
     }
 
-    /// Returns whether the worker or the connector has chosen the `compression.type` of the connector's producer.
-    pub(crate) fn sets_compression(&self, connector: &Config) -> bool {
-        self.of_client(&keys::PRODUCER, "producer.", connector)
-            .is_ok_and(|given| given.contains_key("compression.type"))
+    /// As [`Self::producer`], with the defaults for change events. Each repeats its schema, so a batch of the usual size
+    /// would hold four of them, and a larger one shrinks to a small part of its size.
+    pub(crate) fn change_event_producer(&self, connector: &Config) -> Result<ProducerConfig, ConfigError> {
+        let given = self.of_client(&keys::PRODUCER, "producer.", connector)?;
+        let mut config = self.producer(connector)?;
+        if !given.contains_key("compression.type") {
+            config.compression = Compression::Lz4;
+        }
+        if !given.contains_key("batch.size") {
+            let of_buffer = u32::try_from(config.buffer_memory / MIN_BUFFERED_BATCHES).unwrap_or(u32::MAX);
+            let fitting = CHANGE_EVENT_BATCH_BYTES.min(of_buffer).min(config.max_request_size);
+            config.batch_size = config.batch_size.max(fitting);
+        }
+        Ok(config)
     }
 
     /// Returns a consumer configuration with the connector's `consumer.override.` keys applied. Auto-commit
@@ -399,6 +415,24 @@ mod tests {
         let error =
             WorkerConfig::from_properties(&properties(&[("listeners", "https://:8083")])).unwrap_err();
         assert!(error.to_string().contains("listeners.https.ssl.keystore.location"), "{error}");
+    }
+
+    #[test]
+    fn change_events_are_sent_in_large_compressed_batches_unless_configured() {
+        let worker = WorkerConfig::from_properties(&Properties::new()).unwrap();
+        for (key, value, batch_size, compression) in [
+            ("linger.ms", "5", 131_072, Compression::Lz4),
+            ("batch.size", "100", 100, Compression::Lz4),
+            ("compression.type", "none", 131_072, Compression::None),
+            ("buffer.memory", "8388608", 32_768, Compression::Lz4),
+            ("buffer.memory", "1048576", 16_384, Compression::Lz4),
+            ("max.request.size", "50000", 50_000, Compression::Lz4),
+        ] {
+            let connector = Config::from([(format!("producer.override.{key}"), value.to_owned())]);
+            let config = worker.change_event_producer(&connector).unwrap();
+            assert_eq!(config.batch_size, batch_size, "{key}={value}");
+            assert_eq!(config.compression, compression, "{key}={value}");
+        }
     }
 
     #[test]

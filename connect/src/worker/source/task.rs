@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_client::{BlockingProducer, Compression, Producer};
+use tidemill_client::{BlockingProducer, Producer};
 use tidemill_connect_api::{SourceBatch, SourceTask};
 
 use super::commit::{AtLeastOnce, SourceCommit};
@@ -65,15 +65,16 @@ pub(in crate::worker) fn run(
 
 fn producer(job: &TaskJob, captures_tables: bool) -> Result<BlockingProducer, TaskError> {
     let worker = &job.shared.config;
-    let mut config = worker.producer(&job.connector_config).map_err(TaskError::Client)?;
+    let config = if captures_tables {
+        worker.change_event_producer(&job.connector_config)
+    } else {
+        worker.producer(&job.connector_config)
+    };
+    let mut config = config.map_err(TaskError::Client)?;
     if worker.is_exactly_once {
         config.transactional_id = Some(worker.transactional_id(&job.id.connector, job.id.number));
         // The transaction timeout must exceed the commit interval.
         config.transaction_timeout = config.transaction_timeout.max(interval(job)? * 2);
-    }
-    // A change event repeats its schema, so it shrinks to about a tenth.
-    if captures_tables && !worker.sets_compression(&job.connector_config) {
-        config.compression = Compression::Lz4;
     }
     let wanted_bytes =
         job.defaults().get("producer.override.max.request.size").and_then(|bytes| bytes.parse().ok());
