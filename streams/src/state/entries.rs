@@ -192,6 +192,11 @@ impl<V: Clone + 'static> Entries<V> {
         Ok(())
     }
 
+    /// Marks a new entry whose stored value has not been read, so that a deletion is written.
+    pub(super) fn assume_stored(&mut self, position: usize) {
+        self.entries[position].is_stored = true;
+    }
+
     /// Reads value and timestamp as stored.
     ///
     /// # Errors

@@ -102,6 +102,15 @@ impl<V: Clone + 'static> Overlay<V> {
         Ok(position)
     }
 
+    /// Returns the position of `key` without reading the backend. The caller must replace its value.
+    pub(super) fn locate_unread(&mut self, key: &[u8]) -> usize {
+        let (position, is_new) = self.find_or_add(key);
+        if is_new {
+            self.entries.assume_stored(position);
+        }
+        position
+    }
+
     /// Returns the position of each key, none for null. Those that are not in memory are read together.
     ///
     /// # Errors

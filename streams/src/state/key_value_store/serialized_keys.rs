@@ -64,6 +64,24 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         Ok(self.replace_at(place, value, timestamp))
     }
 
+    /// Sets or deletes the value of a key without reading the previous one. A deletion is then written even if the key was
+    /// never stored.
+    ///
+    /// # Errors
+    /// [`StateError::ReadOnly`] if the store is global.
+    pub fn overwrite_serialized(
+        &mut self,
+        key: &[u8],
+        value: Option<V>,
+        timestamp: i64,
+    ) -> Result<(), StateError> {
+        self.check_writable()?;
+        set_stored_key(&mut self.key_bytes, &self.key_prefix, key);
+        let place = self.overlay.locate_unread(&self.key_bytes);
+        self.replace_at(place, value, timestamp);
+        Ok(())
+    }
+
     /// Returns a reader of ranges that are all before the key `end`.
     pub fn scanner(&mut self, end: &[u8]) -> KeyValueScanner<'_, V> {
         set_stored_key(&mut self.key_bytes, &self.key_prefix, end);
@@ -113,8 +131,8 @@ mod tests {
     use super::*;
     use crate::serde::{bytes, i64};
     use crate::state::{
-        Changes, Emission, RocksDbBackend, StateBackend, StateMemory, StateStore as _, StoreCheckpoint,
-        StoreKind, StoreLayout, StoreSerdes, StoreSetup,
+        Changes, Emission, MemoryBackend, RocksDbBackend, StateBackend, StateMemory, StateStore as _,
+        StoreCheckpoint, StoreKind, StoreLayout, StoreSerdes, StoreSetup,
     };
 
     fn embedded(backend: &Arc<dyn StateBackend>, prefix: u8) -> KeyValueStore<Bytes, i64> {
@@ -138,6 +156,20 @@ mod tests {
         store.stage(&mut changes).unwrap();
         backend.apply(&changes, &[]).unwrap();
         store.evict(0);
+    }
+
+    #[test]
+    fn an_overwritten_key_is_deleted_from_the_backend() {
+        let backend: Arc<dyn StateBackend> = Arc::new(MemoryBackend::new(Vec::new()));
+        let mut store = embedded(&backend, 1);
+        for values in [&[Some(1)][..], &[Some(2)], &[None], &[Some(3)], &[Some(4), None]] {
+            for value in values {
+                store.overwrite_serialized(b"key", *value, 0).unwrap();
+            }
+            commit(&mut store, &*backend);
+            assert_eq!(store.get_serialized(b"key").unwrap().copied(), values[values.len() - 1]);
+            store.evict(0);
+        }
     }
 
     /// Long runs of deleted keys exceed what the shared iterator skips.

@@ -76,7 +76,7 @@ fn fields<'a>(payload: &'a RawValue, columns: &'a [Column]) -> Vec<KeyField<'a>>
     let mut fields = Vec::with_capacity(values.len());
     for (name, json) in &values {
         let is_its_column =
-            |column: &&Column| find(&values, &column.name).is_some_and(|(found, _)| found == name);
+            |column: &&Column| find(&values, &column.name).is_some_and(|(found, _)| found == name.0);
         let kind = columns.iter().find(is_its_column).map(|column| &column.kind);
         fields.push(KeyField { json: RawValue::get(json), kind });
     }

@@ -20,10 +20,12 @@ mod schema;
 mod shape;
 mod write;
 
+use std::borrow::{Borrow, Cow};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use serde::Deserialize;
 use serde_json::value::RawValue;
 use tidemill_connect_api::LogicalType;
 
@@ -90,7 +92,17 @@ pub(super) const FORMAT: Format = Format {
 };
 
 /// The fields of a JSON object, not yet parsed.
-type Object<'a> = BTreeMap<String, &'a RawValue>;
+type Object<'a> = BTreeMap<JsonText<'a>, &'a RawValue>;
+
+/// A JSON string, which is borrowed unless it has escapes.
+#[derive(Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+struct JsonText<'a>(#[serde(borrow)] Cow<'a, str>);
+
+impl Borrow<str> for JsonText<'_> {
+    fn borrow(&self) -> &str {
+        &self.0
+    }
+}
 
 struct ChangeEvents {
     columns: Vec<Column>,
@@ -117,7 +129,8 @@ impl KnownSchema {
     /// the record, is compared and not parsed.
     fn payload_fields<'a>(&self, bytes: &'a [u8]) -> Option<Object<'a>> {
         let after_schema = bytes.strip_prefix(br#"{"schema":"#)?.strip_prefix(self.text.as_bytes())?;
-        serde_json::from_slice(after_schema.strip_prefix(br#","payload":"#)?.strip_suffix(b"}")?).ok()
+        let payload = after_schema.strip_prefix(br#","payload":"#)?.strip_suffix(b"}")?;
+        serde_json::from_str(str::from_utf8(payload).ok()?).ok()
     }
 }
 

@@ -1,17 +1,18 @@
 //! Converts the fields of change events to SQL values, by the record's schema if it has one.
 
+use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
 use base64::Engine as _;
-use serde::de::DeserializeOwned;
+use serde::Deserialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use tidemill_connect_api::{LogicalType, Moment, Placeholder, TimeUnit, Value as ConnectValue, decimal_text};
 
 use super::schema::ConnectSchema;
-use super::{Object, is_null, object};
+use super::{JsonText, Object, is_null, object};
 use crate::formats::FormatError;
-use crate::formats::scalar::{BASE64, decimal, from_text};
+use crate::formats::scalar::{BASE64, decimal, from_bigint, from_text};
 use crate::schema::{Column, Needed, SqlType};
 use crate::value::{Decimal, Rounding, Value};
 
@@ -41,20 +42,19 @@ pub(super) fn key(
     fields: &Object<'_>,
     schema: Option<&ConnectSchema>,
 ) -> Result<Vec<Value>, FormatError> {
+    let known = || Vec::from_iter(fields.keys().map(|name| &*name.0)).join(", ");
     let read = |Column { name, kind, .. }: &Column| {
-        let known = || Vec::from_iter(fields.keys().map(String::as_str)).join(", ");
         let (found, json) = find(fields, name)
             .ok_or_else(|| FormatError::MissingKeyField { name: name.to_string(), known: known() })?;
-        if loses_precision(json, schema.and_then(|schema| schema.field(found)), kind) {
+        let schema = schema.and_then(|schema| schema.field(found));
+        if loses_precision(json, schema, kind) {
             return Err(FormatError::KeyPrecision { name: name.to_string(), kind: kind.clone() });
         }
-        field(fields, schema, name, kind)
+        column_value(json, schema, name, kind)
     };
     let key = columns.iter().map(read).collect::<Result<Vec<_>, _>>()?;
     if fields.len() > columns.len() {
-        return Err(FormatError::UndeclaredKeyField {
-            known: Vec::from_iter(fields.keys().map(String::as_str)).join(", "),
-        });
+        return Err(FormatError::UndeclaredKeyField { known: known() });
     }
     Ok(key)
 }
@@ -112,15 +112,19 @@ pub(super) fn row(
         Some((found, json)) => column_value(json, schema.and_then(|schema| schema.field(found)), name, kind),
         None => Ok(Value::Null),
     };
-    columns.iter().map(read).collect()
+    let mut values = Vec::with_capacity(columns.len());
+    for column in columns {
+        values.push(read(column)?);
+    }
+    Ok(values)
 }
 
 /// Finds a column's field by exact name, or else by upper-casing the field names.
-pub(super) fn find<'a>(fields: &'a Object<'a>, name: &str) -> Option<(&'a String, &'a RawValue)> {
-    let found = fields.get_key_value(name).or_else(|| fields.get_key_value(&name.to_ascii_lowercase()));
+pub(super) fn find<'a>(fields: &'a Object<'a>, name: &str) -> Option<(&'a str, &'a RawValue)> {
+    let found = fields.get_key_value(name).or_else(|| fields.get_key_value(&*name.to_ascii_lowercase()));
     found
-        .or_else(|| fields.iter().find(|(field, _)| field.to_uppercase() == name))
-        .map(|(name, json)| (name, *json))
+        .or_else(|| fields.iter().find(|(field, _)| field.0.to_uppercase() == name))
+        .map(|(name, json)| (&*name.0, *json))
 }
 
 fn field(
@@ -158,7 +162,7 @@ fn is_placeholder(json: &RawValue) -> bool {
     may_be && parsed::<Json>(json).is_some_and(|json| PLACEHOLDER.matches(&converted(&json)))
 }
 
-fn parsed<T: DeserializeOwned>(json: &RawValue) -> Option<T> {
+fn parsed<'a, T: Deserialize<'a>>(json: &'a RawValue) -> Option<T> {
     serde_json::from_str(json.get()).ok()
 }
 
@@ -179,7 +183,7 @@ pub(super) fn value(
             elements.map(read).map(|values: Result<_, _>| values.map(Value::array))
         }
         SqlType::Map(_, kind) => object(json).map(|entries| {
-            let entry = |(key, json): (String, _)| Ok((Value::text(key), value(json, items, kind)?));
+            let entry = |(key, json): (JsonText<'_>, _)| Ok((Value::text(key.0), value(json, items, kind)?));
             entries.into_iter().map(entry).collect::<Result<_, FormatError>>().map(Value::map)
         }),
         SqlType::Struct(declared) => object(json).map(|fields| {
@@ -202,15 +206,17 @@ fn scalar(
     kind: &SqlType,
 ) -> Option<Result<Value, FormatError>> {
     let logical = schema.and_then(ConnectSchema::logical);
-    let string = json.get().starts_with('"').then(|| parsed::<String>(json)).flatten();
+    let string = json.get().starts_with('"').then(|| parsed::<JsonText<'_>>(json)).flatten();
+    let string = string.map(|string| string.0);
     let number = json.get().parse::<i64>().ok();
     let digits = decimal_digits(json, string.as_deref(), schema);
     let is_text = string.is_some();
-    let text = digits.clone().or(string).unwrap_or_else(|| json.get().to_owned());
+    let text = digits.map(Cow::Owned).or(string).unwrap_or(Cow::Borrowed(json.get()));
     Some(match (kind, number) {
         (SqlType::Boolean, _) => Ok(Value::Boolean(parsed(json)?)),
+        (SqlType::Integer | SqlType::Bigint, Some(number)) => from_bigint(kind, number),
         (SqlType::String, Some(number)) => {
-            Ok(Value::text(logical.and_then(|logical| logical.iso_text(number)).unwrap_or(text)))
+            Ok(Value::text(logical.and_then(|logical| logical.iso_text(number)).map_or(text, Cow::Owned)))
         }
         (SqlType::Date | SqlType::Time | SqlType::Timestamp, Some(number)) => {
             let logical = logical.map_or_else(|| assumed_type(number, kind), Ok);

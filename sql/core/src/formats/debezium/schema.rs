@@ -163,7 +163,9 @@ pub fn infer_columns(key: Option<&[u8]>, value: &[u8]) -> Result<(Vec<Column>, C
     let schema = |bytes| ConnectSchema::parse(Payload::of(bytes)?.schema.ok_or(FormatError::MissingSchema)?);
     let key_fields = key.map(Payload::of).transpose()?.and_then(|key| object(key.value)).unwrap_or_default();
     let is_too_precise = |field: &ConnectSchema| {
-        key_fields.get(&field.field).is_some_and(|json| loses_precision(json, Some(field), &field.sql_type()))
+        key_fields
+            .get(&*field.field)
+            .is_some_and(|json| loses_precision(json, Some(field), &field.sql_type()))
     };
     Ok(columns_of(&key.map(schema).transpose()?.unwrap_or_default(), &schema(value)?, is_too_precise))
 }

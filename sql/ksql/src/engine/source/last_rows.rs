@@ -6,8 +6,6 @@
 //!
 //! If the reader of the table keeps the rows, the store has only the unreadable ones.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use tidemill_sql_core::formats::FormatError;
 use tidemill_sql_core::formats::debezium::is_unavailable;
@@ -107,13 +105,10 @@ impl LastRows {
     ) -> Result<(), ProcessError> {
         let key = self.store_key(&record.key)?;
         let store = context.key_value_store::<Bytes, Row>(&self.store.name)?;
-        let Some(row) = &mut record.value else {
-            return Ok(store.delete(&key, record.timestamp).map(drop)?);
-        };
-        if row.iter().any(is_unavailable) {
+        if let Some(row) = record.value.as_mut().filter(|row| row.iter().any(is_unavailable)) {
             fill(row, store.get(&key)?.as_ref(), &self.problems);
         }
-        Ok(store.put(&key, Arc::clone(row), record.timestamp)?)
+        Ok(store.overwrite_serialized(&key, record.value.clone(), record.timestamp)?)
     }
 
     fn store_key(&self, key: &Key) -> Result<Bytes, ProcessError> {
