@@ -84,6 +84,9 @@ impl PullQueries {
                 let states: Vec<Vec<SourceMarks>> =
                     views.iter().map(|view| self.readable_states(view, &demands)).collect();
                 if let Some(positions) = common_positions(&states, &mut floors, demands.min_lsn) {
+                    if query.repeats_a_table {
+                        warn_of_unaligned_scans(&views, &states, request);
+                    }
                     let json =
                         serde_json::to_string(&positions).expect("numbers and strings can be serialized");
                     request.properties.insert(POSITIONS.to_owned(), json);
@@ -97,6 +100,19 @@ impl PullQueries {
                 );
                 return Ok(());
             }
+        }
+    }
+}
+
+/// Warns of the remote views whose epochs no position identifies. `states` has those of each view, latest first.
+fn warn_of_unaligned_scans(views: &[Arc<RunningQuery>], states: &[Vec<SourceMarks>], request: &Request) {
+    for (view, states) in views.iter().zip(states) {
+        if local_application(view).is_none() && states.first().is_some_and(|latest| latest.len() != 1) {
+            let name = &view.started.query.sink.name;
+            request.inherited.note(&format!(
+                "if the query reads `{name}` more than once, it can see different epochs; to avoid that, send it to the server \
+                 that runs the view"
+            ));
         }
     }
 }
