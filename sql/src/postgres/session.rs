@@ -227,13 +227,19 @@ impl Session {
         let (output, request) = match found {
             Some(found) => found,
             None => {
-                let request = if sql.binds_parameters() && instance.context.config.batch_enabled {
+                let mut request = if sql.binds_parameters() && instance.context.config.batch_enabled {
                     self.scoped_request(sql, parameters.to_vec(), client_token).await?
                 } else {
                     self.request(sql, with_literals(sql, parameters)?, client_token).await?
                 };
-                let sent = request.clone();
-                (blocking(move || instance.queries.query(&sent)).await?, request)
+                let output = match instance.queries.seek_at_once(&mut request) {
+                    Some(output) => output?,
+                    None => {
+                        let sent = request.clone();
+                        blocking(move || instance.queries.query(&sent)).await?
+                    }
+                };
+                (output, request)
             }
         };
         let QueryOutput::Rows(stream) = output else {

@@ -89,7 +89,11 @@ async fn answer(
     let wants_text = form == ResponseFormat::Objects
         && headers.get("tidemill-values").is_some_and(|value| value == "text");
     let text_settings = wants_text.then(|| instance.commands.session(&request).query_settings());
-    let answered = match instance.queries.look_up(&mut request) {
+    let answered = match instance
+        .queries
+        .look_up(&mut request)
+        .or_else(|| instance.queries.seek_at_once(&mut request))
+    {
         Some(answered) => answered?,
         None => blocking(move || instance.queries.query(&request)).await?,
     };

@@ -24,8 +24,9 @@ pub struct RowSeek {
     pub conditions: Vec<ColumnCondition>,
     /// Present only if the query has no other conditions.
     pub first: Option<FirstRows>,
-    /// Whether the view also returns the rows that it has read in vain, so that the reader can limit the work.
-    pub returns_examined_rows: bool,
+    /// If present, the view also returns the rows that it has read in vain, and may stop after this many in all. The reader can
+    /// then limit the work.
+    pub max_examined_rows: Option<usize>,
 }
 
 /// A column is in one of some ranges, and so is not NULL.

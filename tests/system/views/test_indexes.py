@@ -147,6 +147,22 @@ class Indexes(unittest.TestCase):
         with self.assertRaisesRegex(psycopg.Error, "tidemill.batch.timeout.ms"):
             self.deployment.sql.execute("SELECT id + 1 FROM v WHERE id < 3")
 
+    def test_results_at_the_row_limits_of_a_seek_are_complete(self):
+        self.deployment = self.enterContext(Deployment(servers=2, dialect=None))
+        self.create_views(1200)
+        self.execute("CREATE INDEX ON v (price)")
+        self.compare_queries(0)
+        for count in [*range(62, 68), *range(998, 1004)]:
+            for query in [
+                f"SELECT * FROM v WHERE id BETWEEN 1 AND {count} ORDER BY g, id",
+                f"SELECT * FROM v WHERE id BETWEEN 1 AND {count} AND name = 'n7' ORDER BY id",
+                f"SELECT * FROM v ORDER BY id DESC LIMIT {count}",
+                f"SELECT * FROM v ORDER BY price, id DESC LIMIT {count}",
+                f"SELECT * FROM v WHERE id IN ({', '.join(str(2 * n) for n in range(count))}) ORDER BY id",
+            ]:
+                for server in self.deployment.servers:
+                    self.assertEqual(eventually(lambda s=server, q=query: read(s, q)), self.database.execute(query).fetchall(), query[:80])
+
     def test_an_index_that_cannot_work_is_rejected_or_reported(self):
         sql = self.enterContext(Deployment(dialect=None)).sql
         sql.execute(TABLE)

@@ -99,7 +99,9 @@ impl BatchQueries {
             request: scan_request(request),
             tables: MemoryTables::new(),
         };
-        let result = query.run(&reader).map_err(|error| refused(&error, None, &request.text))?;
+        let result = query
+            .run(&reader, !request.must_not_wait)
+            .map_err(|error| refused(&error, None, &request.text))?;
         Ok(result.map(|result| self.register(result, request)))
     }
 

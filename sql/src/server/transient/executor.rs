@@ -16,7 +16,7 @@ use tidemill_sql_standard::Description;
 use super::analysis::analyze;
 use super::batch::BatchQueries;
 use super::classifier::{ClassifiedStatement, QueryKind, classify};
-use super::lookups::{MAX_TEXT_BYTES, has_postgres_columns, is_lookup, is_plain_scan};
+use super::lookups::{has_postgres_columns, is_lookup, is_plain_scan, may_run_at_once};
 use super::open_queries::OpenQueries;
 use super::open_queries::{OpenQuery, QueryOutput, ResponseEnd, RowStream};
 use super::print::print_topic;
@@ -49,8 +49,7 @@ impl QueryExecutor {
     /// Runs a single-key lookup without blocking. Returns `None` if the request is another kind of query or
     /// cannot be served immediately.
     pub(crate) fn look_up(&self, request: &mut Request) -> Option<Result<QueryOutput, RequestError>> {
-        let is_short = request.text.len() <= MAX_TEXT_BYTES && request.variables.is_empty();
-        if !is_short || request.after.is_some() {
+        if !may_run_at_once(request) {
             return None;
         }
         let session = self.commands.session(request);
@@ -72,6 +71,25 @@ impl QueryExecutor {
         let answer = self.answer(select, &session, request);
         request.must_not_wait = false;
         Some(Ok(QueryOutput::Rows(Box::new(answer.ok()?))))
+    }
+
+    /// As [`Self::look_up`], for a query that reads a few rows of a view by its key or an index.
+    pub(crate) fn seek_at_once(&self, request: &mut Request) -> Option<Result<QueryOutput, RequestError>> {
+        if !may_run_at_once(request) {
+            return None;
+        }
+        let session = self.commands.session(request);
+        request.must_not_wait = true;
+        let output = self.seek(&session, request);
+        request.must_not_wait = false;
+        output.transpose().filter(|output| !matches!(output, Err(RequestError::Statement { .. })))
+    }
+
+    fn seek(&self, session: &Arc<Session>, request: &Request) -> Result<Option<QueryOutput>, RequestError> {
+        if !self.context.config.batch_enabled || !self.pull.rules(session.properties()).allows_scans {
+            return Ok(None);
+        }
+        self.batch.seek(session, request)
     }
 
     /// Starts a query.
@@ -142,13 +160,10 @@ impl QueryExecutor {
 
     fn query_now(&self, request: &Request) -> Result<QueryOutput, RequestError> {
         let session = self.commands.session(request);
-        let rules = self.pull.rules(session.properties());
-        if self.context.config.batch_enabled
-            && rules.allows_scans
-            && let Some(output) = self.batch.seek(&session, request)?
-        {
+        if let Some(output) = self.seek(&session, request)? {
             return Ok(output);
         }
+        let rules = self.pull.rules(session.properties());
         let ClassifiedStatement { kind, text, script } =
             classify(request, &session, self.context.config.batch_enabled, rules)?;
         let access = &self.context.access;

@@ -1,8 +1,8 @@
 //! Recognizes single-key lookups, which run on the runtime thread that read the request.
 //!
 //! Handing a lookup to another thread and back would take longer than finding the row. The runtime thread
-//! serves all connections, so a lookup must not block or compute for long; all other queries run on the
-//! blocking pool.
+//! serves all connections, so a lookup must not block or compute for long. Apart from seeks of a few
+//! rows of a view, all other queries run on the blocking pool.
 //!
 //! ```text
 //! SELECT * or columns FROM table or view WHERE key = constant [AND ..];     if the row, or the whole table, is on this server
@@ -20,9 +20,15 @@ use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::parser::token_texts;
 
 use super::classifier::joins_or_groups;
+use crate::server::request::Request;
 
 /// Longer requests are parsed on the blocking pool.
 pub(crate) const MAX_TEXT_BYTES: usize = 4 << 10;
+
+/// Returns whether a request is short, and waits for no command.
+pub(super) fn may_run_at_once(request: &Request) -> bool {
+    request.text.len() <= MAX_TEXT_BYTES && request.variables.is_empty() && request.after.is_none()
+}
 
 /// Returns whether a query selects columns of all rows of one source, and computes nothing.
 pub(super) fn is_plain_scan(query: &Query) -> bool {

@@ -7,7 +7,7 @@ use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Row, Value, memory_bytes};
 use tidemill_sql_ksql::catalog::Catalog;
 use tidemill_sql_ksql::engine::{AnswerRow, QueryError};
-use tokio::sync::mpsc;
+use tokio::sync::mpsc::{self, error::TryRecvError};
 
 use super::syntax::SeekSyntax;
 use super::{SeekQuery, SortColumn, binding};
@@ -23,6 +23,8 @@ use crate::table_state;
 const MAX_TEXT_BYTES: usize = 16 << 10;
 /// A larger read is left to the batch engine, which streams its result and limits its memory and time.
 const MAX_ROWS: usize = 1_000;
+/// A thread that serves other connections too reads no more than this.
+const MAX_ROWS_WITHOUT_WAITING: usize = 64;
 const MAX_BYTES: usize = 1 << 20;
 
 impl SortColumn {
@@ -67,21 +69,38 @@ impl SeekQuery {
     }
 
     /// Returns the matching rows of the view, or `None` if the view has to examine too many.
-    fn read(&self, seek: &RowSeek, reader: &dyn SourceReader) -> Result<Option<Vec<Row>>, QueryError> {
+    fn read(&self, reader: &dyn SourceReader, may_wait: bool) -> Result<Option<Vec<Row>>, QueryError> {
+        let max_rows = if may_wait { MAX_ROWS } else { MAX_ROWS_WITHOUT_WAITING };
+        // Each combination of ranges can need a search that finds no row.
+        let searches =
+            self.conditions.iter().map(|condition| condition.ranges.len()).fold(1, usize::saturating_mul);
+        if !may_wait && searches > max_rows {
+            return Ok(None);
+        }
+        let seek = RowSeek {
+            conditions: self.conditions.clone(),
+            first: self.first_rows(),
+            // One more row shows that the result is incomplete.
+            max_examined_rows: Some(max_rows + 1),
+        };
         let kinds: Vec<SqlType> = self.columns.iter().map(|column| column.kind.clone()).collect();
         let unordered_limit = self.limit.filter(|_| self.order.is_empty());
         let wanted = unordered_limit.map_or(usize::MAX, |limit| limit.saturating_add(self.offset));
-        let mut received = reader.table_rows(&pull_query(&self.source, &self.columns, &[], None), seek)?;
+        let mut received = reader.table_rows(&pull_query(&self.source, &self.columns, &[], None), &seek)?;
         let mut rows = Vec::new();
         let mut examined_count = 0;
         let mut bytes = 0;
-        while rows.len() < wanted
-            && let Some(row) = received.blocking_recv()
-        {
+        while rows.len() < wanted {
+            let row = match received.try_recv() {
+                Err(TryRecvError::Empty) if may_wait => received.blocking_recv(),
+                Err(TryRecvError::Empty) => return Ok(None),
+                ready => ready.ok(),
+            };
+            let Some(row) = row else { break };
             let Some(row) = table_state::values(row, &kinds)? else { continue };
             examined_count += 1;
             bytes += memory_bytes(&row);
-            if examined_count > MAX_ROWS || bytes > MAX_BYTES {
+            if examined_count > max_rows || bytes > MAX_BYTES {
                 return Ok(None);
             }
             if self.matches(&row) {
@@ -91,25 +110,18 @@ impl SeekQuery {
         Ok(Some(rows))
     }
 
-    /// Runs the query. Returns `None` if neither the key nor an index of the view serves it, or its result is large. It blocks.
+    /// Runs the query. Returns `None` if neither the key nor an index of the view serves it, or its result is large. Unless it
+    /// `may_wait`, it reads only a few rows, which the reader must have at once.
     ///
     /// # Errors
     /// [`QueryError`] if the view cannot be read.
-    pub fn run(self, reader: &dyn SourceReader) -> Result<Option<BatchResult>, QueryError> {
-        let seek = RowSeek {
-            conditions: self.conditions.clone(),
-            first: self.first_rows(),
-            returns_examined_rows: true,
-        };
+    pub fn run(self, reader: &dyn SourceReader, may_wait: bool) -> Result<Option<BatchResult>, QueryError> {
         let leading = reader.leading_columns(&self.source);
-        let restricted = seek.conditions.iter().map(|condition| &condition.column);
-        if !restricted
-            .chain(seek.first.iter().map(|first| &first.column))
-            .any(|column| leading.contains(column))
-        {
+        let is_restricted = self.conditions.iter().any(|condition| leading.contains(&condition.column));
+        if !is_restricted && !self.first_rows().is_some_and(|first| leading.contains(&first.column)) {
             return Ok(None);
         }
-        let Some(mut rows) = self.read(&seek, reader)? else { return Ok(None) };
+        let Some(mut rows) = self.read(reader, may_wait)? else { return Ok(None) };
         rows.sort_by(|one, other| {
             let mut orders = self.order.iter().map(|key| key.compare(one, other));
             orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)

@@ -72,14 +72,18 @@ impl OrderedReader {
         let prefix = index.map_or_else(|| vec![ROWS], |columns| index_prefix(ENTRIES, columns));
         let within =
             |range: ByteRange| [&prefix[..], &range.start].concat()..[&prefix[..], &range.end].concat();
+        let first_count = seek.first.as_ref().filter(|_| quality.is_ordered).map(|(_, first)| first.count);
         Ok(SeekCursor {
             ranges: ranges.into_iter().map(within).collect(),
             index: index.map(|columns| IndexLayout { prefix_bytes: prefix.len(), columns: columns.len() }),
             is_ordered: quality.is_ordered,
             store,
+            // One more row shows whether the last one has a tie.
+            page_entries: first_count
+                .map_or(FIRST_PAGE_ENTRIES, |count| MAX_PAGE_ENTRIES.min(count.saturating_add(1))),
+            remaining_entries: seek.max_examined_rows.unwrap_or(usize::MAX),
             seek,
             page: VecDeque::new(),
-            page_entries: FIRST_PAGE_ENTRIES,
             returned: 0,
             last: None,
         })
@@ -120,6 +124,8 @@ struct SeekCursor {
     ranges: VecDeque<ByteRange>,
     page: VecDeque<StoreEntry<Bytes, Row>>,
     page_entries: usize,
+    /// How many more entries may be read.
+    remaining_entries: usize,
     returned: usize,
     /// The last returned row.
     last: Option<Row>,
@@ -142,7 +148,7 @@ impl SeekCursor {
                 self.returned += 1;
                 self.last = Some(row.value.clone());
                 return Ok(Some(row));
-            } else if self.seek.returns_examined_rows {
+            } else if self.seek.max_examined_rows.is_some() {
                 return Ok(Some(row));
             }
         }
@@ -162,17 +168,22 @@ impl SeekCursor {
         let is_reversed =
             self.is_ordered && self.seek.first.as_ref().is_some_and(|(_, first)| first.is_descending);
         while self.page.is_empty()
+            && self.remaining_entries > 0
             && let Some(mut range) = self.ranges.pop_front()
         {
-            self.page = self.store.page(&range.start, &range.end, is_reversed, self.page_entries)?.into();
-            let Some(last) = self.page.get(self.page_entries - 1) else { continue };
-            if is_reversed {
-                range.end = last.key.to_vec();
-            } else {
-                range.start = [&last.key[..], &[0]].concat();
+            let limit = self.page_entries.min(self.remaining_entries);
+            let entries = self.store.page(&range.start, &range.end, is_reversed, limit)?;
+            self.remaining_entries -= entries.len();
+            if let Some(last) = entries.get(limit - 1) {
+                if is_reversed {
+                    range.end = last.key.to_vec();
+                } else {
+                    range.start = [&last.key[..], &[0]].concat();
+                }
+                self.ranges.push_front(range);
+                self.page_entries = MAX_PAGE_ENTRIES.min(self.page_entries * 8);
             }
-            self.ranges.push_front(range);
-            self.page_entries = MAX_PAGE_ENTRIES.min(self.page_entries * 8);
+            self.page = entries.into();
         }
         Ok(self.page.pop_front())
     }

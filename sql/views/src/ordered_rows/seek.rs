@@ -26,8 +26,7 @@ struct EncodedSeek {
     /// The sorted, disjoint ranges of the encoded values of each column.
     ranges: BTreeMap<Arc<str>, Vec<ByteRange>>,
     first: Option<FirstRows>,
-    #[serde(default)]
-    returns_examined_rows: bool,
+    max_examined_rows: Option<usize>,
 }
 
 fn encoded_value(value: &Value) -> Vec<u8> {
@@ -96,7 +95,7 @@ pub fn seek_text(seek: &RowSeek) -> String {
     serde_json::to_string(&EncodedSeek {
         ranges,
         first: seek.first.clone(),
-        returns_examined_rows: seek.returns_examined_rows,
+        max_examined_rows: seek.max_examined_rows,
     })
     .expect("numbers and strings can be serialized")
 }
@@ -107,7 +106,7 @@ pub(super) struct Seek {
     ranges: BTreeMap<usize, Vec<ByteRange>>,
     /// With the position of its column.
     pub(super) first: Option<(usize, FirstRows)>,
-    pub(super) returns_examined_rows: bool,
+    pub(super) max_examined_rows: Option<usize>,
 }
 
 /// How a seek reads the key or one index.
@@ -129,7 +128,7 @@ pub(super) struct PathQuality {
 impl Seek {
     /// Returns `None` for a text that is not that of a seek in these columns.
     pub(super) fn read(text: &str, fields: &[Field]) -> Option<Self> {
-        let EncodedSeek { ranges, first, returns_examined_rows } = serde_json::from_str(text).ok()?;
+        let EncodedSeek { ranges, first, max_examined_rows } = serde_json::from_str(text).ok()?;
         let position = |name: &str| fields.iter().position(|field| *field.name == *name);
         let ranges = ranges
             .into_iter()
@@ -138,7 +137,7 @@ impl Seek {
         Some(Self {
             ranges,
             first: first.and_then(|first| Some((position(&first.column)?, first))),
-            returns_examined_rows,
+            max_examined_rows,
         })
     }
 
