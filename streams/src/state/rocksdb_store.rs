@@ -13,12 +13,10 @@
 use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
-use parking_lot::Mutex;
 use rocksdb::{
-    BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, CompactionDecision,
-    DB, DBCompressionType, ErrorKind, FlushOptions, Options, WriteBatch, WriteBufferManager, WriteOptions,
+    BlockBasedIndexType, BlockBasedOptions, ColumnFamily, ColumnFamilyDescriptor, CompactionDecision, DB,
+    DBCompressionType, Options, WriteBatch, WriteOptions,
 };
 
 use super::StateError;
@@ -28,18 +26,18 @@ use super::backend::{
 use super::changes::Changes;
 
 mod ingestion;
+mod memory;
+mod memtables;
 mod scanner;
 mod view;
 
 use ingestion::ingest;
+pub use memory::StateMemory;
+use memory::{ARENA_BLOCK_BYTES, MEMTABLE_BYTES};
+use memtables::Memtables;
 use scanner::IteratorScanner;
 use view::{RocksDbView, range_options, visit_entries};
 
-/// Unflushed changes after which a commit also begins a flush, so that a replay after a crash stays short.
-const FLUSH_AFTER_RECORDS: u64 = 500_000;
-/// Less than a memtable (64 MiB). RocksDB flushes a full one itself, and the remainder would become a
-/// separate small file.
-const FLUSH_AFTER_BYTES: u64 = 48 * 1024 * 1024;
 /// The level-0 compaction trigger, normally and during a long restore, when fewer compactions reduce write
 /// amplification.
 const L0_COMPACTION_TRIGGER: &str = "4";
@@ -95,59 +93,11 @@ fn family_name(store: &str) -> &str {
     if store == "default" { DEFAULT_STORE_FAMILY } else { store }
 }
 
-/// The default of RocksDB.
-const MEMTABLE_BYTES: usize = 64 * 1024 * 1024;
-/// Each memtable takes at least one arena block and its filter, so they are small enough for hundreds of tasks.
-const ARENA_BLOCK_BYTES: usize = 64 * 1024;
-const MEMTABLE_FILTER_BYTES: usize = 256 * 1024;
-/// The filter when the databases of many applications, most of them small, share the budget.
-const SMALL_MEMTABLE_FILTER_BYTES: usize = 64 * 1024;
-
-/// The memory that the databases of a process share: block cache and write buffers.
-#[derive(Clone)]
-pub struct StateMemory {
-    cache: Cache,
-    write_buffers: WriteBufferManager,
-    write_buffer_bytes: usize,
-    memtable_filter_bytes: usize,
-}
-
-impl StateMemory {
-    /// Creates a budget of `limit_bytes` for the block cache and write buffers together. Write buffers use up
-    /// to half of it.
-    #[must_use]
-    pub fn new(limit_bytes: usize) -> Self {
-        let cache = Cache::new_hyper_clock_cache(limit_bytes, 0);
-        let write_buffers =
-            WriteBufferManager::new_write_buffer_manager_with_cache(limit_bytes / 2, false, cache.clone());
-        Self {
-            cache,
-            write_buffers,
-            write_buffer_bytes: limit_bytes / 2,
-            memtable_filter_bytes: MEMTABLE_FILTER_BYTES,
-        }
-    }
-
-    /// Creates a budget for the databases of many applications.
-    pub(crate) fn for_many(limit_bytes: usize) -> Self {
-        Self { memtable_filter_bytes: SMALL_MEMTABLE_FILTER_BYTES, ..Self::new(limit_bytes) }
-    }
-
-    /// Returns the size of a memtable's filter relative to the memtable. Each embedded store adds the filter that it
-    /// would have on its own, because a saturated filter rejects no key.
-    fn memtable_filter_ratio(&self, embedded_stores: usize) -> f64 {
-        let bytes = self.memtable_filter_bytes * (1 + embedded_stores);
-        bytes.min(MEMTABLE_FILTER_BYTES) as f64 / MEMTABLE_BYTES as f64
-    }
-}
-
 /// Committed state in a database of its own.
 pub(crate) struct RocksDbBackend {
     database: Arc<DB>,
     stores: HashMap<usize, Arc<str>>,
-    unflushed_records: AtomicU64,
-    unflushed_bytes: AtomicU64,
-    flushing: Mutex<()>,
+    memtables: Memtables,
     /// The format of ingested files.
     file_options: Options,
 }
@@ -194,13 +144,12 @@ impl RocksDbBackend {
         }
         let mut file_options = family_options(memory, None);
         file_options.set_compression_per_level(&LEVEL_COMPRESSION[..1]);
-        let database = DB::open_cf_descriptors(&options, path, families).map_err(failed)?;
+        let database = Arc::new(DB::open_cf_descriptors(&options, path, families).map_err(failed)?);
+        let written = layouts.iter().map(|layout| family_name(&layout.name)).chain(["default"]);
         Ok(Self {
-            database: Arc::new(database),
+            memtables: Memtables::new(&database, written.map(str::to_owned).collect(), memory),
+            database,
             stores: layouts.iter().map(|layout| (layout.index, Arc::clone(&layout.name))).collect(),
-            unflushed_records: AtomicU64::new(0),
-            unflushed_bytes: AtomicU64::new(0),
-            flushing: Mutex::new(()),
             file_options,
         })
     }
@@ -219,6 +168,7 @@ impl RocksDbBackend {
     /// Deletes the entries and the checkpoint of a store, and closes the database.
     pub(crate) fn delete_store(mut self, store: usize) -> Result<(), StateError> {
         let name = Arc::clone(self.name(store));
+        drop(self.memtables);
         let database = Arc::get_mut(&mut self.database).expect("the caller has opened no view");
         let failed = |source| StateError::rocksdb("delete", name.to_string(), source);
         database.drop_cf(family_name(&name)).map_err(failed)?;
@@ -245,23 +195,8 @@ impl RocksDbBackend {
         )
     }
 
-    /// Flushes all families atomically. Without `is_awaited` it waits only for the previous flush, so at most
-    /// two memtables are in memory.
     fn flush_together(&self, is_awaited: bool) -> Result<(), StateError> {
-        let _one_at_a_time = self.flushing.lock();
-        let default = self.database.cf_handle("default").expect("every database has the default family");
-        let mut families = vec![default];
-        families.extend(self.stores.keys().map(|store| self.family(*store)));
-        let mut options = FlushOptions::default();
-        options.set_wait(is_awaited);
-        match self.database.flush_cfs_opt(&families, &options) {
-            // Compaction is far behind. The next commit stalls for it and retries the flush.
-            Err(error) if !is_awaited && error.kind() == ErrorKind::TryAgain => return Ok(()),
-            flushed => flushed.map_err(|source| self.failed_commit(source))?,
-        }
-        self.unflushed_records.store(0, Ordering::Relaxed);
-        self.unflushed_bytes.store(0, Ordering::Relaxed);
-        Ok(())
+        self.memtables.flush(is_awaited).map_err(|source| self.failed_commit(source))
     }
 }
 
@@ -330,13 +265,9 @@ impl StateBackend for RocksDbBackend {
         let bytes = batch.size_in_bytes() as u64;
         let mut options = WriteOptions::default();
         options.disable_wal(true);
+        self.memtables.make_room();
         self.database.write_opt(batch, &options).map_err(|source| self.failed_commit(source))?;
-        let unflushed_records = self.unflushed_records.fetch_add(records, Ordering::Relaxed) + records;
-        let unflushed_bytes = self.unflushed_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        if unflushed_records >= FLUSH_AFTER_RECORDS || unflushed_bytes >= FLUSH_AFTER_BYTES {
-            self.flush_together(false)?;
-        }
-        Ok(())
+        self.memtables.note_write(records, bytes).map_err(|source| self.failed_commit(source))
     }
 
     fn restore(

@@ -159,6 +159,32 @@ fn database_opens_after_a_store_is_removed_from_the_topology() {
 }
 
 #[test]
+fn an_idle_database_gives_up_the_write_buffer_for_a_busy_one() {
+    let memory = StateMemory::for_many(16 << 20);
+    let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+    let [idle, busy] = folders
+        .each_ref()
+        .map(|folder| RocksDbBackend::open(folder.path(), &layouts(None), &memory).unwrap());
+    let write = |backend: &RocksDbBackend, key: u32| {
+        backend.apply(&Changes::of(3, [(&key.to_be_bytes(), Some(&[0; 10_000]))]), &[]).unwrap();
+    };
+    let entries = |backend: &RocksDbBackend| {
+        backend
+            .database
+            .property_int_value_cf(backend.family(3), "rocksdb.num-entries-active-mem-table")
+            .unwrap()
+    };
+    (0..450).for_each(|key| write(&idle, key));
+    write(&busy, 0);
+    write(&busy, 1);
+    assert_eq!(entries(&idle), Some(450));
+    (2..400).for_each(|key| write(&busy, key));
+    assert_eq!(entries(&idle), Some(0));
+    assert_eq!(entries(&busy), Some(400));
+    assert!(value(&idle, 3, &449_u32.to_be_bytes()).is_some());
+}
+
+#[test]
 fn store_named_default_does_not_share_the_checkpoint_column_family() {
     let folder = tempfile::tempdir().unwrap();
     let layouts = [StoreLayout { index: 3, name: "default".into(), expiry: None, embedded_stores: 0 }];
