@@ -6,13 +6,15 @@
 //! value   {"schema": {..}, "payload": {"op": "u", "before": null, "after": {"id": 1, ..}, "source": {..}}}
 //! ```
 //!
-//! `schema` maps Connect schemas to SQL types and back, `read` and `write` convert values, and `column_types`
+//! `schema` maps Connect schemas to SQL types and back, `read` and `write` convert values, `event_layout` finds them in the
+//! usual record, and `column_types`
 //! handles the `COLUMN_TYPES` property. `avro` applies the same rules to `DEBEZIUM_AVRO`.
 //! `shape` describes the table that a record comes from, `exact_types` its types in Postgres, and
 //! `key_encoding` how its key is written.
 
 mod avro;
 mod column_types;
+mod event_layout;
 mod exact_types;
 mod key_encoding;
 mod read;
@@ -39,6 +41,7 @@ pub use schema::{field_name, infer_columns, is_upper_case, sql_name, unquoted_na
 pub use shape::RecordShape;
 pub(super) use write::zoned_text;
 
+use self::event_layout::EventLayout;
 use self::schema::ConnectSchema;
 use super::{Features, Format, FormatError, JsonWriter, RowFormat, json};
 use crate::schema::{Column, Namespace, Needed};
@@ -122,15 +125,15 @@ struct ChangeEvents {
 struct KnownSchema {
     text: Box<str>,
     parsed: ConnectSchema,
+    layout: Option<EventLayout>,
 }
 
 impl KnownSchema {
-    /// Returns the fields of the payload of a record that has this schema in Connect's layout. The schema, which is most of
-    /// the record, is compared and not parsed.
-    fn payload_fields<'a>(&self, bytes: &'a [u8]) -> Option<Object<'a>> {
+    /// Returns the payload of a record that has this schema in Connect's layout. The schema, which is most of the record, is
+    /// compared and not parsed.
+    fn payload<'a>(&self, bytes: &'a [u8]) -> Option<&'a str> {
         let after_schema = bytes.strip_prefix(br#"{"schema":"#)?.strip_prefix(self.text.as_bytes())?;
-        let payload = after_schema.strip_prefix(br#","payload":"#)?.strip_suffix(b"}")?;
-        serde_json::from_str(str::from_utf8(payload).ok()?).ok()
+        str::from_utf8(after_schema.strip_prefix(br#","payload":"#)?.strip_suffix(b"}")?).ok()
     }
 }
 
@@ -169,16 +172,26 @@ impl ChangeEvents {
         if let Some(known) = last.as_ref().filter(|known| *known.text == *json.get()) {
             return Ok(Arc::clone(known));
         }
-        let known = KnownSchema { text: json.get().into(), parsed: ConnectSchema::parse(json)? };
+        let parsed = ConnectSchema::parse(json)?;
+        let reads_row = !self.is_key && !self.reads_envelope;
+        let layout = reads_row.then(|| EventLayout::of(&parsed, &self.columns, &self.needed)).flatten();
+        let known = KnownSchema { text: json.get().into(), parsed, layout };
         Ok(Arc::clone(last.insert(Arc::new(known))))
     }
 
     fn read_record(&self, bytes: &[u8]) -> Result<Option<Vec<Value>>, FormatError> {
         let last = self.last_schema.lock().clone();
         if let Some(known) = last
-            && let Some(fields) = known.payload_fields(bytes)
+            && let Some(payload) = known.payload(bytes)
         {
-            return self.read_fields(&fields, Some(&known.parsed));
+            if let Some(row) =
+                known.layout.as_ref().and_then(|layout| layout.read(payload, &known.parsed, &self.columns))
+            {
+                return Ok(Some(row));
+            }
+            if let Ok(fields) = serde_json::from_str(payload) {
+                return self.read_fields(&fields, Some(&known.parsed));
+            }
         }
         let payload = Payload::of(bytes)?;
         if is_null(payload.value) {
@@ -216,6 +229,7 @@ impl RowFormat for ChangeEvents {
 
     fn need_only(&mut self, needed: &Needed) {
         self.needed = needed.clone();
+        *self.last_schema.get_mut() = None;
     }
 
     fn validates_unneeded_columns(&self) -> bool {

@@ -107,16 +107,23 @@ pub(super) fn row(
     fields: &Object<'_>,
     schema: Option<&ConnectSchema>,
 ) -> Result<Vec<Value>, FormatError> {
-    let read = |Column { name, kind, .. }: &Column| match needed.of(name).and_then(|_| find(fields, name)) {
-        Some((_, json)) if is_placeholder(json) => Ok(unavailable()),
-        Some((found, json)) => column_value(json, schema.and_then(|schema| schema.field(found)), name, kind),
+    let read = |column: &Column| match needed.of(&column.name).and_then(|_| find(fields, &column.name)) {
+        Some((found, json)) => column_of_row(json, schema.and_then(|schema| schema.field(found)), column),
         None => Ok(Value::Null),
     };
-    let mut values = Vec::with_capacity(columns.len());
-    for column in columns {
-        values.push(read(column)?);
+    columns.iter().map(read).collect()
+}
+
+pub(super) fn column_of_row(
+    json: &RawValue,
+    schema: Option<&ConnectSchema>,
+    column: &Column,
+) -> Result<Value, FormatError> {
+    if is_placeholder(json) {
+        Ok(unavailable())
+    } else {
+        column_value(json, schema, &column.name, &column.kind)
     }
-    Ok(values)
 }
 
 /// Finds a column's field by exact name, or else by upper-casing the field names.
@@ -208,6 +215,11 @@ fn scalar(
     let logical = schema.and_then(ConnectSchema::logical);
     let string = json.get().starts_with('"').then(|| parsed::<JsonText<'_>>(json)).flatten();
     let string = string.map(|string| string.0);
+    if let Some(value) =
+        string.as_deref().zip(schema).and_then(|(text, schema)| exact_decimal(text, schema, kind))
+    {
+        return Some(Ok(value));
+    }
     let number = json.get().parse::<i64>().ok();
     let digits = decimal_digits(json, string.as_deref(), schema);
     let is_text = string.is_some();
@@ -228,6 +240,20 @@ fn scalar(
         (SqlType::Decimal { precision, scale }, _) => rounded(&text, *precision, *scale),
         _ => from_text(kind, &text),
     })
+}
+
+/// Converts a binary decimal of up to 64 bits that fits its column and has its scale, without formatting its digits.
+fn exact_decimal(encoded: &str, schema: &ConnectSchema, kind: &SqlType) -> Option<Value> {
+    let &SqlType::Decimal { precision, scale } = kind else { return None };
+    if schema.logical() != Some(LogicalType::Decimal) || u32::try_from(schema.scale()) != Ok(scale) {
+        return None;
+    }
+    let mut bytes = [0; size_of::<i64>()];
+    let length = BASE64.decode_slice(encoded, &mut bytes).ok()?;
+    let (first, rest) = bytes[..length].split_first()?;
+    let unscaled =
+        rest.iter().fold(i128::from(first.cast_signed()), |high, low| high << 8 | i128::from(*low));
+    Decimal::new(unscaled, scale).fit(precision, scale, Rounding::HalfUp).ok().map(Value::Decimal)
 }
 
 /// Rounds a decimal to the column's scale, as an assignment in Postgres does.

@@ -63,3 +63,85 @@ fn a_partly_declared_key_is_rejected() {
     let whole = format(&[order, Column::key("LINE", SqlType::Integer)]).read(Some(key));
     assert_eq!(whole, Ok(Some(vec![Value::Integer(1), Value::Integer(2)])));
 }
+
+const ORDER_SCHEMA: &str = concat!(
+    r#"{"type":"struct","name":"orders.Envelope","fields":[{"type":"struct","field":"before"},{"type":"struct","field":"after","fields":["#,
+    r#"{"type":"int32","field":"id"},{"type":"string","field":"Note"},"#,
+    r#"{"type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"},"field":"price"}]},"#,
+    r#"{"type":"struct","field":"source"},{"type":"string","field":"op"}]}"#
+);
+
+fn order_columns(price: SqlType) -> [Column; 4] {
+    [
+        Column::value("PRICE", price),
+        Column::value("NOTE", SqlType::String),
+        Column::value("ID", SqlType::Integer),
+        Column::value("ABSENT", SqlType::Integer),
+    ]
+}
+
+fn order_event(after: &str, rest: &str) -> Vec<u8> {
+    format!(r#"{{"schema":{ORDER_SCHEMA},"payload":{{"before":null,"after":{after},"source":{{"op":"d"}},{rest}}}}}"#).into_bytes()
+}
+
+#[test]
+fn a_record_of_a_known_schema_is_read_like_the_first_one() {
+    let columns = order_columns(SqlType::Decimal { precision: 4, scale: 2 });
+    let usual = r#"{"id":1,"Note":"a\"}","price":"BBo="}"#;
+    let mut later = format(&columns);
+    let row = later.read(Some(&order_event(usual, r#""op":"c""#))).unwrap().unwrap();
+    assert_eq!(
+        row,
+        [Value::Decimal("10.50".parse().unwrap()), Value::text("a\"}"), Value::Integer(1), Value::Null]
+    );
+    for needed in [Needed::Whole, Needed::Whole.among([&columns[1].name].into_iter())] {
+        later.need_only(&needed);
+        for after in [
+            usual,
+            "null",
+            r#"{"id": 1 ,"Note": null,"price":null}"#,
+            r#"{"Note":"b","id":2,"price":"/w=="}"#,
+            r#"{"id":3,"Note":"c"}"#,
+            r#"{"id":4,"Note":"d","price":"AA==","id":5}"#,
+            r#"{"id":3000000000,"Note":"e","price":"AA=="}"#,
+            r#"{"id":6,"Note":"f","price":"f/8="}"#,
+            r#"{"id":07,"Note":"g","price":"AA=="}"#,
+            r#"{"id":8,"Note":"__debezium_unavailable_value","price":"AA=="}"#,
+        ] {
+            for rest in [r#""op":"u""#, r#""op":"d""#, r#""op":"t""#, r#""op":"r","op":"d""#, r#""op":"c"}"#]
+            {
+                let event = order_event(after, rest);
+                let mut first = format(&columns);
+                first.need_only(&needed);
+                assert_eq!(later.read(Some(&event)), first.read(Some(&event)), "{after} {rest}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_binary_decimal_equals_its_text() {
+    let decimals = format(&order_columns(SqlType::Decimal { precision: 38, scale: 2 }));
+    let texts = format(&order_columns(SqlType::String));
+    for encoded in [
+        "AA==",
+        "fw==",
+        "gA==",
+        "AIA=",
+        "/wA=",
+        "f/////////8=",
+        "gAAAAAAAAAA=",
+        "AIAAAAAAAAAA",
+        "/3//////////",
+    ] {
+        let event = order_event(&format!(r#"{{"id":1,"Note":null,"price":"{encoded}"}}"#), r#""op":"c""#);
+        let Value::String(text) = texts.read(Some(&event)).unwrap().unwrap().remove(0) else {
+            panic!("expected text")
+        };
+        assert_eq!(
+            decimals.read(Some(&event)).unwrap().unwrap()[0],
+            Value::Decimal(text.parse().unwrap()),
+            "{text}"
+        );
+    }
+}

@@ -12,7 +12,7 @@ use crate::formats::SchemaError;
 use crate::schema::{Column, Needed, SqlType};
 use crate::value::Value;
 use node::Fields;
-use reader::JsonCursor;
+pub(super) use reader::JsonCursor;
 
 pub(super) const FORMAT: Format = Format {
     name: "JSON",

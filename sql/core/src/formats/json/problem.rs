@@ -4,7 +4,7 @@ use crate::formats::FormatError;
 
 /// The path is built from the inside out. Boxed, so that the `Result` of every read stays small.
 #[derive(Debug)]
-pub(super) struct Problem(Box<ProblemDetails>);
+pub(in crate::formats) struct Problem(Box<ProblemDetails>);
 
 #[derive(Debug)]
 struct ProblemDetails {

@@ -12,19 +12,19 @@ const MAX_DEPTH: u32 = 500;
 /// Any number with this many digits fits in an `i64`.
 const SHORT_DIGITS: usize = 18;
 
-pub(super) struct JsonCursor<'a> {
+pub(in crate::formats) struct JsonCursor<'a> {
     text: &'a str,
     position: usize,
     depth: u32,
 }
 
 impl<'a> JsonCursor<'a> {
-    pub(super) fn new(text: &'a str) -> Self {
+    pub(in crate::formats) fn new(text: &'a str) -> Self {
         Self { text, position: 0, depth: 0 }
     }
 
     /// Skips whitespace and returns the next byte.
-    pub(super) fn peek(&mut self) -> Option<u8> {
+    pub(in crate::formats) fn peek(&mut self) -> Option<u8> {
         loop {
             match self.text.as_bytes().get(self.position).copied() {
                 Some(b' ' | b'\t' | b'\r' | b'\n') => self.position += 1,
@@ -33,7 +33,7 @@ impl<'a> JsonCursor<'a> {
         }
     }
 
-    pub(super) fn position(&self) -> usize {
+    pub(in crate::formats) fn position(&self) -> usize {
         self.position
     }
 
@@ -43,7 +43,7 @@ impl<'a> JsonCursor<'a> {
     }
 
     /// Returns the text consumed since `position`.
-    pub(super) fn since(&self, position: usize) -> &'a str {
+    pub(in crate::formats) fn since(&self, position: usize) -> &'a str {
         &self.text[position..self.position]
     }
 
@@ -226,7 +226,7 @@ impl<'a> JsonCursor<'a> {
     }
 
     /// Consumes `text` if it comes next, byte for byte.
-    pub(super) fn take_text(&mut self, text: &str) -> bool {
+    pub(in crate::formats) fn take_text(&mut self, text: &str) -> bool {
         let is_next = self.text.as_bytes()[self.position..].starts_with(text.as_bytes());
         self.position += if is_next { text.len() } else { 0 };
         is_next
@@ -245,7 +245,7 @@ impl<'a> JsonCursor<'a> {
     }
 
     /// Validates and skips any value.
-    pub(super) fn skip(&mut self) -> Result<(), Problem> {
+    pub(in crate::formats) fn skip(&mut self) -> Result<(), Problem> {
         match self.peek() {
             Some(b'{') => self.object(|reader| {
                 reader.name()?;
