@@ -152,6 +152,14 @@ pub(crate) trait StateView: Send + Sync {
         })?;
         Ok(found)
     }
+
+    /// As [`StateBackend::get_many`].
+    fn get_many(&self, keys: &[&[u8]], found: Found<'_>) -> Result<(), StateError> {
+        for (position, key) in keys.iter().enumerate() {
+            self.get(key)?.map_or(Ok(()), |stored| found(position, &stored))?;
+        }
+        Ok(())
+    }
 }
 
 impl StateView for Arc<dyn StateView> {
@@ -165,6 +173,10 @@ impl StateView for Arc<dyn StateView> {
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateError> {
         (**self).get(key)
+    }
+
+    fn get_many(&self, keys: &[&[u8]], found: Found<'_>) -> Result<(), StateError> {
+        (**self).get_many(keys, found)
     }
 }
 

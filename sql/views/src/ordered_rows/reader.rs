@@ -19,6 +19,7 @@ const FIRST_PAGE_ENTRIES: usize = 16;
 const MAX_PAGE_ENTRIES: usize = 1_024;
 
 type Store = ReadOnlyKeyValueStore<Bytes, Row>;
+type StoredEntry = StoreEntry<Bytes, Row>;
 type ViewRow = StoreEntry<Key, Row>;
 
 pub(crate) struct OrderedReader {
@@ -34,7 +35,7 @@ fn corrupt() -> StateError {
     StateError::Serde { store: STORE.to_owned(), source }
 }
 
-fn view_row(entry: StoreEntry<Bytes, Row>) -> Result<ViewRow, StateError> {
+fn view_row(entry: StoredEntry) -> Result<ViewRow, StateError> {
     let key = Reader(&entry.key[1..]).rest().ok_or_else(corrupt)?;
     Ok(StoreEntry { key: Key::new([Value::structure(key)]), value: entry.value, timestamp: entry.timestamp })
 }
@@ -114,6 +115,20 @@ struct IndexLayout {
     columns: usize,
 }
 
+impl IndexLayout {
+    /// Reads the rows to which entries of the index refer, in their order.
+    fn rows_of(&self, entries: &[StoredEntry], store: &Store) -> Result<Vec<StoredEntry>, StateError> {
+        let mut keys = Vec::with_capacity(entries.len());
+        for entry in entries {
+            let values = Reader(&entry.key[self.prefix_bytes..]).rest().ok_or_else(corrupt)?;
+            keys.push(row_key(&values[self.columns..]));
+        }
+        let keys: Vec<&[u8]> = keys.iter().map(|key| &key[..]).collect();
+        let rows = store.get_serialized(&keys)?;
+        if rows.len() == keys.len() { Ok(rows) } else { Err(corrupt()) }
+    }
+}
+
 /// The position of a seek in a snapshot.
 struct SeekCursor {
     store: Store,
@@ -122,7 +137,7 @@ struct SeekCursor {
     is_ordered: bool,
     /// The keys that remain to be read after `page`.
     ranges: VecDeque<ByteRange>,
-    page: VecDeque<StoreEntry<Bytes, Row>>,
+    page: VecDeque<StoredEntry>,
     page_entries: usize,
     /// How many more entries may be read.
     remaining_entries: usize,
@@ -134,13 +149,7 @@ struct SeekCursor {
 impl SeekCursor {
     fn next_row(&mut self) -> Result<Option<ViewRow>, StateError> {
         while let Some(entry) = self.next_entry()? {
-            let row = match &self.index {
-                Some(index) => {
-                    let values = Reader(&entry.key[index.prefix_bytes..]).rest().ok_or_else(corrupt)?;
-                    row_of(&self.store, &values[index.columns..])?.ok_or_else(corrupt)?
-                }
-                None => view_row(entry)?,
-            };
+            let row = view_row(entry)?;
             if self.is_after_first_rows(&row.value) {
                 self.ranges.clear();
                 self.page.clear();
@@ -164,7 +173,7 @@ impl SeekCursor {
         self.returned >= first.count && !self.last.as_ref().is_some_and(ties)
     }
 
-    fn next_entry(&mut self) -> Result<Option<StoreEntry<Bytes, Row>>, StateError> {
+    fn next_entry(&mut self) -> Result<Option<StoredEntry>, StateError> {
         let is_reversed =
             self.is_ordered && self.seek.first.as_ref().is_some_and(|(_, first)| first.is_descending);
         while self.page.is_empty()
@@ -183,7 +192,10 @@ impl SeekCursor {
                 self.ranges.push_front(range);
                 self.page_entries = MAX_PAGE_ENTRIES.min(self.page_entries * 8);
             }
-            self.page = entries.into();
+            self.page = match &self.index {
+                Some(index) => index.rows_of(&entries, &self.store)?.into(),
+                None => entries.into(),
+            };
         }
         Ok(self.page.pop_front())
     }

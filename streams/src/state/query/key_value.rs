@@ -130,6 +130,25 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
         entries.into_iter().collect()
     }
 
+    /// Returns the entries of the serialized keys that are present, in the given order, with one batched read.
+    ///
+    /// # Errors
+    /// As [`page`](Self::page).
+    #[doc(hidden)]
+    pub fn get_serialized(&self, keys: &[&[u8]]) -> Result<Vec<StoreEntry<K, V>>, StateError> {
+        let mut entries = Vec::new();
+        self.0.state.each(&self.0.name, self.0.partition, self.0.with_stale_stores, |_, _| {
+            let view =
+                self.0.snapshot_view()?.ok_or_else(|| StateError::NotOpen { store: self.0.name.clone() })?;
+            view.get_many(keys, &mut |position, stored| {
+                entries.push(self.0.entry(keys[position], stored)?);
+                Ok(())
+            })?;
+            Ok(ControlFlow::Break(()))
+        })?;
+        Ok(entries)
+    }
+
     fn between(
         &self,
         min: &[u8],

@@ -7,7 +7,7 @@ use self_cell::self_cell;
 
 use super::{family_name, noted};
 use crate::state::StateError;
-use crate::state::backend::{StateView, Visit};
+use crate::state::backend::{Found, StateView, Visit};
 
 self_cell!(
     struct HeldSnapshot {
@@ -38,6 +38,22 @@ impl StateView for RocksDbView {
         self.snapshot.borrow_dependent().get_cf(family, key).map_err(|source| {
             noted(self.snapshot.borrow_owner(), StateError::rocksdb("read", self.store.to_string(), source))
         })
+    }
+
+    fn get_many(&self, keys: &[&[u8]], found: Found<'_>) -> Result<(), StateError> {
+        let database = self.snapshot.borrow_owner();
+        let family =
+            database.cf_handle(family_name(&self.store)).expect("open created a family for every store");
+        let mut options = ReadOptions::default();
+        options.set_snapshot(self.snapshot.borrow_dependent());
+        for (position, value) in
+            database.batched_multi_get_cf_opt(family, keys, false, &options).into_iter().enumerate()
+        {
+            let failed =
+                |source| noted(database, StateError::rocksdb("read", self.store.to_string(), source));
+            value.map_err(failed)?.map_or(Ok(()), |stored| found(position, &stored))?;
+        }
+        Ok(())
     }
 
     fn scan(&self, min: &[u8], end: Option<&[u8]>, visit: Visit<'_>) -> Result<(), StateError> {
