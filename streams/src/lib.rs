@@ -82,6 +82,8 @@ pub use runtime::{
     ThreadError, ThreadFailureHandler, ThreadFailureResponse, TopicGuard, TopicRecords, check_offset_backup,
     offset_backup_topic, topology_topic,
 };
+#[doc(hidden)]
+pub use state::PageRange;
 pub use state::{
     CustomChange, CustomStore, Emission, EpochStatus, KeyValueScanner, KeyValueStore, ReadOnlyKeyValueStore,
     ReadOnlySessionStore, ReadOnlyVersionedStore, ReadOnlyWindowStore, SessionStore, StateError, StateMemory,

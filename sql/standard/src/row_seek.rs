@@ -27,6 +27,8 @@ pub struct RowSeek {
     /// If present, the view also returns the rows that it has read in vain, and may stop after this many in all. The reader can
     /// then limit the work.
     pub max_examined_rows: Option<usize>,
+    /// Whether the view fails a read that turns out to be slow.
+    pub must_not_wait: bool,
 }
 
 /// A column is in one of some ranges, and so is not NULL.

@@ -221,7 +221,7 @@ impl TableProvider for SourceTable {
         let conditions =
             filters.iter().filter_map(|filter| ColumnCondition::of(filter, &self.seekable)).collect();
         let scan = SourceScan {
-            seek: RowSeek { conditions, first: self.first.clone(), max_examined_rows: None },
+            seek: RowSeek { conditions, first: self.first.clone(), ..RowSeek::default() },
             declared: columns.iter().map(declared).collect(),
             query: pull_query(&self.source.name, &columns, &bounds, pushed),
             kinds: columns.into_iter().map(|column| column.kind).collect(),

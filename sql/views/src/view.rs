@@ -10,7 +10,7 @@ use tidemill_sql_ksql::plan::{Node, Step, ViewStep};
 use tidemill_sql_standard::UserFunctions;
 
 use super::ordered_rows::ViewIndex;
-use super::plan::ViewPlan;
+use super::plan::{Operator, ViewPlan};
 use super::topology;
 
 /// A plan and the catalog entries that it refers to.
@@ -27,6 +27,11 @@ impl View {
     pub fn of(plan: &Node) -> Option<&Self> {
         let Step::View(step) = &plan.step else { return None };
         (&**step as &dyn Any).downcast_ref()
+    }
+
+    /// Returns whether its rows depend on the current time.
+    pub fn has_time_filter(&self) -> bool {
+        self.plan.nodes.iter().any(|node| matches!(node.operator, Operator::TimeFilter(_)))
     }
 }
 

@@ -135,13 +135,23 @@ pub(crate) type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> ControlFlow<()>;
 /// The callback of a multi-get, which receives the index of each found key and its stored value.
 pub(crate) type Found<'a> = &'a mut dyn FnMut(usize, &[u8]) -> Result<(), StateError>;
 
+/// The serialized keys `min..end`, and how they are read.
+#[doc(hidden)]
+pub struct PageRange<'a> {
+    pub min: &'a [u8],
+    pub end: &'a [u8],
+    pub is_reversed: bool,
+    /// If present, the read fails when it has to skip more deleted or overwritten entries than this in a row.
+    pub max_skipped_entries: Option<u64>,
+}
+
 /// A snapshot of a store, unaffected by later commits.
 pub(crate) trait StateView: Send + Sync {
     /// Visits entries as [`StateBackend::scan`] does.
     fn scan(&self, min: &[u8], end: Option<&[u8]>, visit: Visit<'_>) -> Result<(), StateError>;
 
-    /// Visits the entries with `min <= key < end` in descending order.
-    fn scan_back(&self, min: &[u8], end: &[u8], visit: Visit<'_>) -> Result<(), StateError>;
+    /// Visits the entries of a range in its direction.
+    fn scan_range(&self, range: &PageRange<'_>, visit: Visit<'_>) -> Result<(), StateError>;
 
     /// Returns the stored value of `key`.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateError> {
@@ -167,8 +177,8 @@ impl StateView for Arc<dyn StateView> {
         (**self).scan(min, end, visit)
     }
 
-    fn scan_back(&self, min: &[u8], end: &[u8], visit: Visit<'_>) -> Result<(), StateError> {
-        (**self).scan_back(min, end, visit)
+    fn scan_range(&self, range: &PageRange<'_>, visit: Visit<'_>) -> Result<(), StateError> {
+        (**self).scan_range(range, visit)
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateError> {

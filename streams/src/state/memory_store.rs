@@ -10,7 +10,7 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 
 use super::StateError;
-use super::backend::{StateBackend, StateView, StoreCheckpoint, StoreLayout, Visit};
+use super::backend::{PageRange, StateBackend, StateView, StoreCheckpoint, StoreLayout, Visit};
 use super::changes::Changes;
 
 /// Committed state in ordered maps.
@@ -52,8 +52,11 @@ impl StateView for MemoryView {
         Ok(())
     }
 
-    fn scan_back(&self, min: &[u8], end: &[u8], visit: Visit<'_>) -> Result<(), StateError> {
-        range(&self.0, min, Some(end)).rev().find(|(key, value)| visit(key, value).is_break());
+    fn scan_range(&self, page: &PageRange<'_>, visit: Visit<'_>) -> Result<(), StateError> {
+        if !page.is_reversed {
+            return self.scan(page.min, Some(page.end), visit);
+        }
+        range(&self.0, page.min, Some(page.end)).rev().find(|(key, value)| visit(key, value).is_break());
         Ok(())
     }
 }

@@ -41,6 +41,7 @@ mod window_store;
 #[cfg(not(feature = "rocksdb"))]
 mod without_rocksdb;
 
+pub use backend::PageRange;
 pub use custom_store::{CustomChange, CustomStore};
 pub use error::StateError;
 pub use key_value_store::{KeyValueScanner, KeyValueStore};

@@ -381,21 +381,24 @@ class Waiting(unittest.TestCase):
                 self.assertEqual(read(sql, f"SELECT share FROM shares WHERE id = {number}"), [(share,)])
                 self.assertEqual("division by zero" in str(notices), share is None, notices)
 
-    def test_a_repeated_view_without_cuts_warns_on_the_other_server(self):
+    def test_a_repeated_view_on_another_server_warns_unless_one_source_determines_it(self):
+        database = self.enterContext(postgres())
         deployment = self.enterContext(Deployment(servers=2, dialect=None))
-        deployment.sql.execute("CREATE TABLE t (id INT PRIMARY KEY)")
-        deployment.sql.execute("INSERT INTO t VALUES (1)")
-        deployment.sql.execute("CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM t")
+        create_views(deployment, database)
+        deployment.sql.execute("CREATE TABLE t (id INT PRIMARY KEY, moment TIMESTAMPTZ)")
+        deployment.sql.execute("CREATE MATERIALIZED VIEW owned AS SELECT count(*) AS n FROM t")
+        deployment.sql.execute("CREATE MATERIALIZED VIEW mixed AS SELECT spent + n AS n FROM spent, owned")
+        deployment.sql.execute("CREATE MATERIALIZED VIEW timed AS SELECT count(*) AS n FROM checking WHERE to_timestamp(id) < now()")
 
         def warns(server, query):
             notices = []
             with server.connect(autocommit=True) as connection:
                 connection.add_notice_handler(lambda notice: notices.append(notice.message_primary))
-                require_equal(result(connection, query), [(2,)])
+                result(connection, query)
             return "different epochs" in str(notices)
 
-        for query, expected in {"SELECT a.n + b.n FROM total a, total b": [False, True], "SELECT n + id FROM total, t": [False, False]}.items():
-            eventually(lambda q=query, e=expected: require_equal(sorted(warns(server, q) for server in deployment.servers), e))
+        for views, count in {"owned a, owned b": 1, "mixed a, mixed b": 1, "timed a, timed b": 1, "richest a, richest b": 0, "owned, t": 0}.items():
+            eventually(lambda v=views, c=count: require_equal(sum(warns(server, f"SELECT count(*) FROM {v}") for server in deployment.servers), c))
 
     def test_a_session_reads_its_own_writes_and_no_partial_backfill(self):
         deployment = self.enterContext(Deployment(servers=2, dialect=None))

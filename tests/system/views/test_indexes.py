@@ -162,11 +162,19 @@ class Indexes(unittest.TestCase):
             ]:
                 for server in self.deployment.servers:
                     self.assertEqual(eventually(lambda s=server, q=query: read(s, q)), self.database.execute(query).fetchall(), query[:80])
+        # These reads skip more deleted rows than the receiving thread may.
+        self.execute("DELETE FROM t WHERE id BETWEEN -40 AND 1190")
+        self.compare_queries(0)
+        for query in ["SELECT * FROM v ORDER BY id LIMIT 15", "SELECT * FROM v ORDER BY id DESC LIMIT 15"]:
+            for server in self.deployment.servers:
+                self.assertEqual(read(server, query), self.database.execute(query).fetchall(), query)
 
     def test_an_index_that_cannot_work_is_rejected_or_reported(self):
         sql = self.enterContext(Deployment(dialect=None)).sql
         sql.execute(TABLE)
-        sql.execute("CREATE MATERIALIZED VIEW v AS SELECT id, g, price::float8 AS ratio FROM t")
+        sql.execute("CREATE MATERIALIZED VIEW v AS SELECT id, g, price::float8 AS ratio, moment AS at FROM t")
+        sql.execute("CREATE INDEX by_time ON v (at DESC NULLS LAST, id)")
+        sql.execute("DROP INDEX by_time")
         sql.execute("CREATE MATERIALIZED VIEW spread WITH (EXECUTION='PARTITIONED') AS SELECT id FROM t")
         sql.execute("CREATE INDEX by_group ON v (g)")
         sql.execute("CREATE INDEX IF NOT EXISTS by_group ON v (id)")
@@ -177,7 +185,10 @@ class Indexes(unittest.TestCase):
             "CREATE INDEX ON v (ratio)": "of type DOUBLE is not supported",
             "CREATE INDEX ON t (g)": "create a materialized view over it",
             "CREATE INDEX ON spread (id)": "partitioned execution",
-            "CREATE INDEX ON v (g) WHERE id > 1": "Syntax Error",
+            "CREATE INDEX ON v (g) WHERE id > 1": "WHERE is not supported",
+            "CREATE INDEX ON v (g) INCLUDE (id)": "INCLUDE is not supported",
+            "CREATE INDEX ON v (id, abs(g))": "add the expression to the view",
+            "CREATE INDEX ON v USING hash (g)": "only index method",
             "CREATE UNIQUE INDEX ON v (g)": "not supported",
             "DROP INDEX missing": "does not exist",
         }.items():

@@ -4,6 +4,8 @@
 //! has shown none after the latest cut of the connector. Reads and the handover of the topic wait until the new query has
 //! reached a cut of its input that includes that state.
 
+use std::mem::discriminant;
+
 use parking_lot::Mutex;
 use tidemill_client::AdminError;
 use tidemill_cuts::{CutSelector, ReadPartition, SourceMark, SourceMarks, SyncTicket};
@@ -49,22 +51,25 @@ impl Takeover {
         started: &StartedQuery,
     ) -> Result<Option<Offsets>, AdminError> {
         let step = self.step.lock().clone();
-        match (step, &started.replacement) {
+        let taken = discriminant(&step);
+        let next = match (step, &started.replacement) {
             (Step::OldQueryRuns, Some(replacement)) => {
-                if !context.admin.has_members(&application_id(&context.config, &replacement.replaced))? {
-                    *self.step.lock() = Step::ReadingCuts(context.cuts.request_sync());
-                }
+                let runs =
+                    context.admin.has_members(&application_id(&context.config, &replacement.replaced))?;
+                (!runs).then(|| Step::ReadingCuts(context.cuts.request_sync()))
             }
             (Step::ReadingCuts(ticket), _) if context.cuts.is_synced(ticket) => {
-                let shown = context.cuts.history().latest_sources();
-                *self.step.lock() = Step::AwaitingInput(shown);
+                Some(Step::AwaitingInput(context.cuts.history().latest_sources()))
             }
-            (Step::AwaitingInput(shown), _) => {
-                if let Some(offsets) = latest_cut(context, started, &shown)? {
-                    *self.step.lock() = Step::Known(offsets);
-                }
+            (Step::AwaitingInput(shown), _) => latest_cut(context, started, &shown)?.map(Step::Known),
+            _ => None,
+        };
+        if let Some(next) = next {
+            let mut current = self.step.lock();
+            // Another reader may have gone further meanwhile.
+            if discriminant(&*current) == taken {
+                *current = next;
             }
-            _ => {}
         }
         Ok(self.known_offsets(started))
     }

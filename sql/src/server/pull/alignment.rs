@@ -2,12 +2,13 @@
 //!
 //! The position of that state is not before the latest epoch of any of the views, so successive queries never go back in time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemill_cuts::{SourceMarks, application_cut_topic};
 use tidemill_sql_ksql::engine::QueryError;
 use tidemill_sql_standard::StandardQuery;
+use tidemill_sql_views::View;
 
 use super::epochs::{EpochDemands, POSITIONS, ViewRead, local_application};
 use super::table_rows::PullQueries;
@@ -53,6 +54,48 @@ impl PullQueries {
         Ok(())
     }
 
+    /// Returns whether a view changes only with the position of the connector that writes this cut topic.
+    fn follows_only(&self, view: &RunningQuery, cut_topic: &str) -> bool {
+        let session = self.commands.current();
+        let history = self.context.cuts.history();
+        let mut unvisited = vec![&view.started.query.sink];
+        let mut visited = BTreeSet::new();
+        while let Some(source) = unvisited.pop() {
+            let query = session.serving_query(&source.name).map(|(_, started)| started);
+            let view =
+                query.filter(|query| query.runs_in_epochs()).and_then(|query| View::of(&query.query.plan));
+            match view {
+                Some(view) if view.has_time_filter() => return false,
+                Some(view) => {
+                    let inputs = view.sources.values().map(Arc::as_ref);
+                    unvisited.extend(inputs.filter(|input| visited.insert(&input.name)));
+                }
+                None if history.latest(cut_topic, &source.topic.name).is_none() => return false,
+                None => {}
+            }
+        }
+        true
+    }
+
+    /// Warns of the remote views whose epochs no position identifies. `states` has those of each view, latest first.
+    fn warn_of_unaligned_scans(
+        &self,
+        views: &[Arc<RunningQuery>],
+        states: &[Vec<SourceMarks>],
+        request: &Request,
+    ) {
+        for (view, states) in views.iter().zip(states).filter(|(view, _)| local_application(view).is_none()) {
+            let cut_topic = states.first().and_then(|latest| latest.keys().next());
+            if !cut_topic.is_some_and(|cut_topic| self.follows_only(view, cut_topic)) {
+                let name = &view.started.query.sink.name;
+                request.inherited.note(&format!(
+                    "if the query reads `{name}` more than once, it can see different epochs; to avoid that, send it to the server \
+                     that runs the view"
+                ));
+            }
+        }
+    }
+
     /// Chooses the positions at which a query reads its views, and adds them to its properties. If the views of a source have
     /// none in common in time, each is read at its latest epoch, with a warning.
     pub(crate) fn align_views(&self, query: &StandardQuery, request: &mut Request) -> Result<(), QueryError> {
@@ -85,7 +128,7 @@ impl PullQueries {
                     views.iter().map(|view| self.readable_states(view, &demands)).collect();
                 if let Some(positions) = common_positions(&states, &mut floors, demands.min_lsn) {
                     if query.repeats_a_table {
-                        warn_of_unaligned_scans(&views, &states, request);
+                        self.warn_of_unaligned_scans(&views, &states, request);
                     }
                     let json =
                         serde_json::to_string(&positions).expect("numbers and strings can be serialized");
@@ -100,19 +143,6 @@ impl PullQueries {
                 );
                 return Ok(());
             }
-        }
-    }
-}
-
-/// Warns of the remote views whose epochs no position identifies. `states` has those of each view, latest first.
-fn warn_of_unaligned_scans(views: &[Arc<RunningQuery>], states: &[Vec<SourceMarks>], request: &Request) {
-    for (view, states) in views.iter().zip(states) {
-        if local_application(view).is_none() && states.first().is_some_and(|latest| latest.len() != 1) {
-            let name = &view.started.query.sink.name;
-            request.inherited.note(&format!(
-                "if the query reads `{name}` more than once, it can see different epochs; to avoid that, send it to the server \
-                 that runs the view"
-            ));
         }
     }
 }

@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use tidemill_sql_core::formats::debezium::unquoted_name;
 use tidemill_sql_core::schema::{Column, ExactType, SqlType};
+use tidemill_sql_core::value::memory_bytes;
 use tidemill_sql_ksql::ast::{
     ComparisonOperator, Expression, ExpressionKind, LogicalOperator, Query, SelectItem, SourceKind,
 };
@@ -27,7 +28,11 @@ pub(crate) const MAX_TEXT_BYTES: usize = 4 << 10;
 
 /// Returns whether a request is short, and waits for no command.
 pub(super) fn may_run_at_once(request: &Request) -> bool {
-    request.text.len() <= MAX_TEXT_BYTES && request.variables.is_empty() && request.after.is_none()
+    let parameters =
+        request.scope.parameters.iter().map(|parameter| memory_bytes(std::slice::from_ref(&parameter.value)));
+    request.text.len() + parameters.sum::<usize>() <= MAX_TEXT_BYTES
+        && request.variables.is_empty()
+        && request.after.is_none()
 }
 
 /// Returns whether a query selects columns of all rows of one source, and computes nothing.

@@ -82,6 +82,7 @@ impl SeekQuery {
             first: self.first_rows(),
             // One more row shows that the result is incomplete.
             max_examined_rows: Some(max_rows + 1),
+            must_not_wait: !may_wait,
         };
         let kinds: Vec<SqlType> = self.columns.iter().map(|column| column.kind.clone()).collect();
         let unordered_limit = self.limit.filter(|_| self.order.is_empty());

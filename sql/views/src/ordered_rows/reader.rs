@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tidemill_sql_core::value::{Row, Value};
 use tidemill_sql_ksql::engine::{Key, OrderedRows, STORE, StoredRows, WantedRows};
 use tidemill_streams::serde::SerdeError;
-use tidemill_streams::{ReadOnlyKeyValueStore, StateError, StoreEntry};
+use tidemill_streams::{PageRange, ReadOnlyKeyValueStore, StateError, StoreEntry};
 
 use super::seek::{AccessPath, ByteRange, Seek};
 use super::{ENTRIES, MARKERS, ROWS, after, index_prefix, row_key};
@@ -17,6 +17,8 @@ use crate::plan::Field;
 /// Pages start small, because most seeks need few rows.
 const FIRST_PAGE_ENTRIES: usize = 16;
 const MAX_PAGE_ENTRIES: usize = 1_024;
+/// Deleted rows stay in the store until compaction. A read that must not wait fails at a longer run of them.
+const MAX_SKIPPED_ENTRIES: u64 = 1_000;
 
 type Store = ReadOnlyKeyValueStore<Bytes, Row>;
 type StoredEntry = StoreEntry<Bytes, Row>;
@@ -181,7 +183,9 @@ impl SeekCursor {
             && let Some(mut range) = self.ranges.pop_front()
         {
             let limit = self.page_entries.min(self.remaining_entries);
-            let entries = self.store.page(&range.start, &range.end, is_reversed, limit)?;
+            let max_skipped_entries = self.seek.must_not_wait.then_some(MAX_SKIPPED_ENTRIES);
+            let page = PageRange { min: &range.start, end: &range.end, is_reversed, max_skipped_entries };
+            let entries = self.store.page(&page, limit)?;
             self.remaining_entries -= entries.len();
             if let Some(last) = entries.get(limit - 1) {
                 if is_reversed {

@@ -27,6 +27,8 @@ struct EncodedSeek {
     ranges: BTreeMap<Arc<str>, Vec<ByteRange>>,
     first: Option<FirstRows>,
     max_examined_rows: Option<usize>,
+    #[serde(default)]
+    must_not_wait: bool,
 }
 
 fn encoded_value(value: &Value) -> Vec<u8> {
@@ -96,6 +98,7 @@ pub fn seek_text(seek: &RowSeek) -> String {
         ranges,
         first: seek.first.clone(),
         max_examined_rows: seek.max_examined_rows,
+        must_not_wait: seek.must_not_wait,
     })
     .expect("numbers and strings can be serialized")
 }
@@ -107,6 +110,7 @@ pub(super) struct Seek {
     /// With the position of its column.
     pub(super) first: Option<(usize, FirstRows)>,
     pub(super) max_examined_rows: Option<usize>,
+    pub(super) must_not_wait: bool,
 }
 
 /// How a seek reads the key or one index.
@@ -128,7 +132,8 @@ pub(super) struct PathQuality {
 impl Seek {
     /// Returns `None` for a text that is not that of a seek in these columns.
     pub(super) fn read(text: &str, fields: &[Field]) -> Option<Self> {
-        let EncodedSeek { ranges, first, max_examined_rows } = serde_json::from_str(text).ok()?;
+        let EncodedSeek { ranges, first, max_examined_rows, must_not_wait } =
+            serde_json::from_str(text).ok()?;
         let position = |name: &str| fields.iter().position(|field| *field.name == *name);
         let ranges = ranges
             .into_iter()
@@ -138,6 +143,7 @@ impl Seek {
             ranges,
             first: first.and_then(|first| Some((position(&first.column)?, first))),
             max_examined_rows,
+            must_not_wait,
         })
     }
 

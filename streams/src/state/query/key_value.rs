@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::{StateError, StoreEntry, StoreReader, StoreScan, StoreSnapshot};
 use crate::record::Data;
+use crate::state::PageRange;
 use crate::state::key_value_store::end_of_prefix;
 
 /// The local, committed part of a key-value store.
@@ -101,17 +102,12 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
         StoreScan::new(&self.0, min, end, move |_, key, stored| reader.entry(key, stored).map(Some))
     }
 
-    /// Returns the first `limit` entries whose serialized keys are in `min..end`, or the last ones in descending order.
+    /// Returns the first `limit` entries of a range, in its direction.
     ///
     /// # Errors
     /// [`StateError`] if the reader is not [at](Self::at) a snapshot of an open store, or the store cannot be read.
-    pub fn page(
-        &self,
-        min: &[u8],
-        end: &[u8],
-        is_reversed: bool,
-        limit: usize,
-    ) -> Result<Vec<StoreEntry<K, V>>, StateError> {
+    #[doc(hidden)]
+    pub fn page(&self, range: &PageRange<'_>, limit: usize) -> Result<Vec<StoreEntry<K, V>>, StateError> {
         let mut entries = Vec::new();
         self.0.state.each(&self.0.name, self.0.partition, self.0.with_stale_stores, |_, _| {
             let view =
@@ -120,10 +116,8 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
                 entries.push(self.0.entry(key, stored));
                 if entries.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
             };
-            match is_reversed {
-                _ if limit == 0 || min >= end => {}
-                true => view.scan_back(min, end, visit)?,
-                false => view.scan(min, Some(end), visit)?,
+            if limit > 0 && range.min < range.end {
+                view.scan_range(range, visit)?;
             }
             Ok(ControlFlow::Break(()))
         })?;

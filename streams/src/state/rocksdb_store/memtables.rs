@@ -7,17 +7,17 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use parking_lot::Mutex;
-use rocksdb::{DB, ErrorKind, FlushOptions};
+use parking_lot::{Mutex, MutexGuard};
+use rocksdb::{ColumnFamily, DB, ErrorKind, FlushOptions};
 
-use super::StateMemory;
+use super::{L0_SLOWDOWN_TRIGGER, StateMemory};
 
 /// Unflushed changes after which a commit also begins a flush, so that a replay after a crash stays short.
 const FLUSH_AFTER_RECORDS: u64 = 500_000;
 /// Less than a memtable (64 MiB). RocksDB flushes a full one itself, and the remainder would become a
 /// separate small file.
 const FLUSH_AFTER_BYTES: u64 = 48 * 1024 * 1024;
-/// Idle databases stay in memory if their changes are below an equal share of one part in this many of the write buffer.
+/// Idle databases together may keep an eighth of the write buffer.
 const IDLE_PART: u64 = 8;
 
 /// The databases that share a write buffer.
@@ -40,11 +40,34 @@ struct OpenDatabase {
 }
 
 impl OpenDatabase {
-    fn flush(&self, is_awaited: bool) -> Result<(), rocksdb::Error> {
-        let _one_at_a_time = self.flushing.lock();
-        let family =
-            |name: &String| self.database.cf_handle(name).expect("open created every written family");
-        let families: Vec<_> = self.families.iter().map(family).collect();
+    fn families(&self) -> impl Iterator<Item = &ColumnFamily> {
+        self.families
+            .iter()
+            .map(|name| self.database.cf_handle(name).expect("open created every written family"))
+    }
+
+    /// Returns whether a new flush would wait for an earlier one, or for compaction.
+    fn is_behind(&self) -> bool {
+        self.families().any(|family| {
+            let count = |name: &str| {
+                self.database.property_int_value_cf(family, name).ok().flatten().unwrap_or(u64::MAX)
+            };
+            count("rocksdb.num-immutable-mem-table") > 0
+                || count("rocksdb.num-files-at-level0") >= L0_SLOWDOWN_TRIGGER as u64 / 2
+        })
+    }
+
+    /// Begins a flush for the writer of another database, unless that would have to wait.
+    fn try_flush(&self) {
+        let Some(flushing) = self.flushing.try_lock().filter(|_| !self.is_behind()) else { return };
+        // The owner gets a lasting error at its next commit.
+        if let Err(error) = self.flush(&flushing, false) {
+            tracing::debug!(%error, path = %self.database.path().display(), "cannot flush an idle database");
+        }
+    }
+
+    fn flush(&self, _flushing: &MutexGuard<'_, ()>, is_awaited: bool) -> Result<(), rocksdb::Error> {
+        let families: Vec<_> = self.families().collect();
         let mut options = FlushOptions::default();
         options.set_wait(is_awaited);
         match self.database.flush_cfs_opt(&families, &options) {
@@ -81,7 +104,7 @@ impl Memtables {
     /// Flushes all families atomically. Without `is_awaited` it waits only for the previous flush, so at most two memtables are in
     /// memory.
     pub(super) fn flush(&self, is_awaited: bool) -> Result<(), rocksdb::Error> {
-        self.own.flush(is_awaited)
+        self.own.flush(&self.own.flushing.lock(), is_awaited)
     }
 
     /// Begins to flush the idle databases if the write buffer is nearly full. Call it before a write.
@@ -97,12 +120,8 @@ impl Memtables {
         let previous_write = self.own.last_write.load(Ordering::Relaxed);
         for other in databases.iter() {
             let is_idle = other.last_write.load(Ordering::Relaxed) < previous_write;
-            // The owner of a database that cannot be written gets the error at its next commit.
-            if is_idle
-                && other.unflushed_bytes.load(Ordering::Relaxed) > kept_bytes
-                && let Err(error) = other.flush(false)
-            {
-                tracing::debug!(%error, path = %other.database.path().display(), "cannot flush an idle database");
+            if is_idle && other.unflushed_bytes.load(Ordering::Relaxed) > kept_bytes {
+                other.try_flush();
             }
         }
     }

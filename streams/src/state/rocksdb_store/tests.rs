@@ -178,9 +178,9 @@ fn an_idle_database_gives_up_the_write_buffer_for_a_busy_one() {
     write(&busy, 0);
     write(&busy, 1);
     assert_eq!(entries(&idle), Some(450));
-    (2..400).for_each(|key| write(&busy, key));
+    (2..300).for_each(|key| write(&busy, key));
     assert_eq!(entries(&idle), Some(0));
-    assert_eq!(entries(&busy), Some(400));
+    assert_eq!(entries(&busy), Some(300));
     assert!(value(&idle, 3, &449_u32.to_be_bytes()).is_some());
 }
 

@@ -7,7 +7,7 @@ use self_cell::self_cell;
 
 use super::{family_name, noted};
 use crate::state::StateError;
-use crate::state::backend::{Found, StateView, Visit};
+use crate::state::backend::{Found, PageRange, StateView, Visit};
 
 self_cell!(
     struct HeldSnapshot {
@@ -65,17 +65,20 @@ impl StateView for RocksDbView {
         })
     }
 
-    fn scan_back(&self, min: &[u8], end: &[u8], visit: Visit<'_>) -> Result<(), StateError> {
+    fn scan_range(&self, range: &PageRange<'_>, visit: Visit<'_>) -> Result<(), StateError> {
         let family = self.snapshot.borrow_owner().cf_handle(family_name(&self.store));
         let family = family.expect("open created a family for every store");
-        let mut options = range_options(Some(end));
-        options.set_iterate_lower_bound(min);
-        let mut entries = self.snapshot.borrow_dependent().raw_iterator_cf_opt(family, options);
-        entries.seek_to_last();
-        while entries.item().is_some_and(|(key, value)| visit(key, value).is_continue()) {
-            entries.prev();
-        }
-        entries.status().map_err(|source| {
+        let mut options = range_options(Some(range.end));
+        options.set_iterate_lower_bound(range.min);
+        // Zero means no limit.
+        options.set_max_skippable_internal_keys(range.max_skipped_entries.unwrap_or(0));
+        let entries = self.snapshot.borrow_dependent().raw_iterator_cf_opt(family, options);
+        let visited = if range.is_reversed {
+            visit_entries_back(entries, visit)
+        } else {
+            visit_entries(entries, range.min, visit)
+        };
+        visited.map_err(|source| {
             noted(self.snapshot.borrow_owner(), StateError::rocksdb("scan", self.store.to_string(), source))
         })
     }
@@ -100,6 +103,14 @@ pub(super) fn visit_entries(
             return Ok(());
         }
         entries.next();
+    }
+    entries.status()
+}
+
+fn visit_entries_back(mut entries: DBRawIterator<'_>, visit: Visit<'_>) -> Result<(), rocksdb::Error> {
+    entries.seek_to_last();
+    while entries.item().is_some_and(|(key, value)| visit(key, value).is_continue()) {
+        entries.prev();
     }
     entries.status()
 }

@@ -7,10 +7,9 @@
 //! ```
 //!
 //! `schema` maps Connect schemas to SQL types and back, `read` and `write` convert values, `event_layout` finds them in the
-//! usual record, and `column_types`
-//! handles the `COLUMN_TYPES` property. `avro` applies the same rules to `DEBEZIUM_AVRO`.
-//! `shape` describes the table that a record comes from, `exact_types` its types in Postgres, and
-//! `key_encoding` how its key is written.
+//! usual record, and `column_types` handles the `COLUMN_TYPES` property. `avro` applies the same rules to `DEBEZIUM_AVRO`.
+//! `shape` describes the table that a record comes from, `exact_types` its types in Postgres, and `key_encoding` how its key is
+//! written.
 
 mod avro;
 mod column_types;

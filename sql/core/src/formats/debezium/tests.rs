@@ -94,6 +94,11 @@ fn a_record_of_a_known_schema_is_read_like_the_first_one() {
         row,
         [Value::Decimal("10.50".parse().unwrap()), Value::text("a\"}"), Value::Integer(1), Value::Null]
     );
+    let event = order_event(usual, r#""op":"c""#);
+    let wrapped = Payload::of(&event).unwrap();
+    let schema = ConnectSchema::parse(wrapped.schema.unwrap()).unwrap();
+    let layout = EventLayout::of(&schema, &columns, &Needed::Whole).unwrap();
+    assert_eq!(layout.read(wrapped.value.get(), &schema, &columns), Some(row));
     for needed in [Needed::Whole, Needed::Whole.among([&columns[1].name].into_iter())] {
         later.need_only(&needed);
         for after in [
