@@ -28,6 +28,9 @@ pub trait SourceReader: fmt::Debug + Send + Sync {
     /// Returns the columns by which a view in epochs can seek: the first of its key and of each index. It does not block.
     fn leading_columns(&self, source: &str) -> Vec<Arc<str>>;
 
+    /// Adds a warning to the result of the query. It does not block.
+    fn warn(&self, warning: &str);
+
     /// Returns the rows of a stream in these offset ranges. Partitions without a range are not read.
     ///
     /// # Errors

@@ -124,6 +124,25 @@ impl SourceTable {
         provider.downcast().ok()
     }
 
+    /// Warns if the `ksqldb` dialect reads any of these columns with fewer digits than the source has.
+    fn warn_of_rounding(&self, columns: &[Column]) {
+        let is_rounded = |column: &&Column| {
+            let stored = self.source.schema.find(&column.name);
+            stored.is_some_and(|stored| stored.kind != column.kind && stored.kind.is_rounded_in_ksqldb())
+        };
+        let names: Vec<_> = columns
+            .iter()
+            .filter(is_rounded)
+            .map(|column| format!("{}.{}", self.source.name, column.name))
+            .collect();
+        if !names.is_empty() {
+            let names = names.join(", ");
+            self.reader.warn(&format!(
+                "ksqlDB's types round {names}; set tidemill.dialect to postgres to keep all digits"
+            ));
+        }
+    }
+
     /// Returns the only key column of a table, if a pull query can look up its values.
     fn lookup_key(&self) -> Option<Column> {
         let is_table = self.source.kind == SourceKind::Table && self.source.topic.key.window.is_none();
@@ -208,6 +227,7 @@ impl TableProvider for SourceTable {
             Some(indices) => indices.iter().map(|index| self.columns[*index].clone()).collect(),
             None => self.columns.clone(),
         };
+        self.warn_of_rounding(&columns);
         let schema = schema(&columns);
         if columns.is_empty() {
             // The query only counts rows, but a pull query must select a column.

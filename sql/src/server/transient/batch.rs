@@ -240,6 +240,10 @@ impl SourceReader for BatchSourceReader {
         view.map(View::leading_columns).unwrap_or_default()
     }
 
+    fn warn(&self, warning: &str) {
+        self.request.tally.note(warning);
+    }
+
     fn stream_rows(&self, query: &Query, ranges: Ranges) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
         let (sender, rows) = mpsc::channel(ROWS);
         if ranges.is_empty() {

@@ -22,6 +22,17 @@ class Selection(unittest.TestCase):
         sql.execute("SET tidemill.dialect = ksqldb")
         self.assertEqual(sql.execute(QUERY).fetchall(), [(5,)])
 
+    def test_a_query_in_the_ksqldb_dialect_warns_of_the_columns_that_it_rounds(self):
+        sql = self.enterContext(Deployment(dialect=None)).sql
+        sql.execute("CREATE TABLE t (id INT PRIMARY KEY, amount NUMERIC, moment TIMESTAMPTZ)")
+        notices = []
+        sql.connection.add_notice_handler(lambda notice: notices.append(notice.message_primary))
+        for dialect, columns, rounded in [("postgres", "*", None), ("ksqldb", "id", None), ("ksqldb", "*", "T.AMOUNT, T.MOMENT")]:
+            sql.execute(f"SET tidemill.dialect = {dialect}")
+            notices.clear()
+            sql.execute(f"SELECT {columns} FROM t ORDER BY id")
+            self.assertEqual(notices, [f"ksqlDB's types round {rounded}; set tidemill.dialect to postgres to keep all digits"] if rounded else [])
+
     def test_the_port_follows_the_dialect_that_is_set_for_its_server(self):
         sql = self.enterContext(Deployment(options=["--dialect", "ksqldb"], dialect=None)).sql
         self.assertEqual(sql.execute(QUERY).fetchall(), [(5,)])
