@@ -160,14 +160,14 @@ impl CutFollower {
             Some(error) => format!("the cuts of its input cannot be read: {error}"),
             None if cut_topics.is_empty() => "its input cannot be fetched".to_owned(),
             None if !cut_topics.iter().any(|name| is_connector_cut_topic(name)) => format!(
-                "it waits for a cut in {}. The view that it reads is backfilling, paused, being replaced or waiting for its \
-                 own input; see SHOW MATERIALIZED VIEWS",
+                "it waits for a cut in {}. The view that it reads is backfilling, paused, being replaced, in the state ERROR \
+                 or waiting for its own input; see SHOW MATERIALIZED VIEWS",
                 cut_topics.join(" and ")
             ),
             None => format!(
                 "it waits for a cut in {}. Its source is in a snapshot, a repair or a large transaction, is catching up after \
                  a restart or on reselected values, or has stopped; see the status of that source. If the source was deleted, \
-                 delete its cut topic too",
+                 delete its cut topic too. For a view among these, see SHOW MATERIALIZED VIEWS",
                 cut_topics.join(" and ")
             ),
         };

@@ -17,6 +17,9 @@ pub struct EpochOptions {
     pub output: EpochOutput,
     /// The input topics whose writer is known to publish cuts. The status has a warning for each of them that has none.
     pub captured_topics: BTreeSet<Arc<str>>,
+    /// Returns whether the output lacks the effect of a processed record. The readers of the output topic then stay at an
+    /// earlier cut. The stream thread calls it at each commit.
+    pub is_output_incomplete: Arc<dyn Fn() -> bool + Send + Sync>,
 }
 
 /// The cuts that an application publishes.
@@ -33,6 +36,12 @@ impl EpochOptions {
     /// Creates options without snapshots and without output.
     #[must_use]
     pub fn new(follower: Arc<CutFollower>) -> Self {
-        Self { follower, store: None, output: EpochOutput::default(), captured_topics: BTreeSet::new() }
+        Self {
+            follower,
+            store: None,
+            output: EpochOutput::default(),
+            captured_topics: BTreeSet::new(),
+            is_output_incomplete: Arc::new(|| false),
+        }
     }
 }

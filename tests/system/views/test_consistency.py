@@ -364,6 +364,11 @@ class Waiting(unittest.TestCase):
         deployment.sql.execute(f"SET tidemill.read.min.lsn = '{database.execute('SELECT pg_current_wal_lsn()::text').fetchone()[0]}'")
         with self.assertRaisesRegex(psycopg.Error, "200 ms"):
             deployment.sql.execute("SELECT * FROM total")
+        for server in deployment.servers:
+            server.execute("SET tidemill.read.timeout.ms = 200")
+            server.execute("SET tidemill.read.min.lsn = 'A0/B'")
+            with self.assertRaisesRegex(psycopg.Error, "200 ms .it is at 0/[0-9A-F]+, and tidemill.read.min.lsn is A0/B"):
+                server.execute("SELECT * FROM total")
         with self.assertRaisesRegex(psycopg.Error, "tidemill.read.min.lsn"):
             deployment.sql.execute("SET tidemill.read.min.lsn = 'soon'")
 

@@ -133,7 +133,7 @@ impl RunningQuery {
             (Err(error), _) => return Self::failed(started, problems, topics, error.into()),
             (_, Err(error)) => return Self::failed(started, problems, topics, error.into()),
         };
-        let application = with_execution(topology, host, &started, kept.is_some())
+        let application = with_execution(topology, host, &started, &problems, kept.is_some())
             .and_then(|topology| run(&topology, &streams, host, &started, &topics))
             .map_err(|error| topics.note_start_error(error));
         match &application {
@@ -221,11 +221,7 @@ impl RunningQuery {
 
     /// Returns why the result is wrong until later records replace unreadable ones.
     fn withheld(&self) -> Option<String> {
-        self.tally()
-            .withheld()
-            .into_values()
-            .find(|reason| !reason.is_empty())
-            .or_else(|| self.remote_withheld.get())
+        local_withheld(self.tally()).or_else(|| self.remote_withheld.get())
     }
 
     /// Exchanges the unreadable rows with the other servers of the query, if it has any.
@@ -340,11 +336,17 @@ impl RunningQuery {
     }
 }
 
+/// Returns why a row of a partition on this server is outdated.
+fn local_withheld(tally: &Tally) -> Option<String> {
+    tally.withheld().into_values().find(|reason| !reason.is_empty())
+}
+
 /// Makes the topology of a view run in epochs, if its plan says so.
 fn with_execution(
     topology: Topology,
     host: &QueryHost<'_>,
     started: &StartedQuery,
+    problems: &Problems,
     has_store: bool,
 ) -> Result<Topology, QueryError> {
     if !started.runs_in_epochs() {
@@ -355,6 +357,8 @@ fn with_execution(
     options.output.topic = Some(Arc::clone(&started.query.sink.topic.name));
     let captured = started.query.plan.sources().into_iter().filter(|source| source.origin.is_preset);
     options.captured_topics = captured.map(|source| Arc::clone(&source.topic.name)).collect();
+    let problems = problems.clone();
+    options.is_output_incomplete = Arc::new(move || local_withheld(problems.tally()).is_some());
     // The readers of a view that has had cuts do not see the difference being written.
     if let Some(replacement) = &started.replacement {
         let replaced = application_cut_topic(&application_id(host.config, &replacement.replaced));

@@ -56,6 +56,10 @@ pub(crate) fn parse_lsn(text: &str) -> Result<u64, QueryError> {
     lsn.ok_or_else(|| QueryError::InvalidLsn { key: MIN_LSN, text: text.to_owned() })
 }
 
+fn lsn_text(lsn: u64) -> String {
+    format!("{:X}/{:X}", lsn >> 32, lsn as u32)
+}
+
 impl EpochDemands {
     pub(super) fn of(properties: &Properties) -> Result<Self, QueryError> {
         let given =
@@ -134,12 +138,19 @@ impl<'a> ViewRead<'a> {
     fn late(&self, is_backfilling: bool, status: Option<&EpochStatus>) -> QueryError {
         let name = self.name().to_string();
         let cause = status.and_then(|status| status.warnings.last()).map(|warning| format!(" ({warning})"));
-        let cause = cause.unwrap_or_default();
+        let cause = cause.or_else(|| self.missing_lsn(status?)).unwrap_or_default();
         if is_backfilling {
             QueryError::Backfilling { name, cause }
         } else {
             QueryError::EpochTimeout { name, timeout_ms: self.demands.timeout.as_millis(), cause }
         }
+    }
+
+    /// Describes the position of a view that is before the demanded LSN.
+    fn missing_lsn(&self, status: &EpochStatus) -> Option<String> {
+        let reached = status.sources.as_ref()?.values().map(|mark| mark.position).min()?;
+        let demanded = self.demands.min_lsn.filter(|demanded| *demanded > reached)?;
+        Some(format!(" (it is at {}, and {MIN_LSN} is {})", lsn_text(reached), lsn_text(demanded)))
     }
 
     /// Returns the state that this server has of the view.

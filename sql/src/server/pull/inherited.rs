@@ -45,13 +45,13 @@ impl PullQueries {
             request.inherited.note(&format!("in the query that maintains `{name}`, {warning}"));
         }
         if self.reads_view_with_warnings(maintainer) {
-            request
-                .inherited
-                .note(&format!("`{name}` reads a view that has warnings; see SHOW MATERIALIZED VIEWS"));
+            request.inherited.note(&format!(
+                "`{name}` reads a view that has warnings or an error; see SHOW MATERIALIZED VIEWS"
+            ));
         }
     }
 
-    /// Returns whether any view that a query reads, directly or not, has a warning on this server.
+    /// Returns whether any view that a query reads, directly or not, has a warning on this server, or a lasting error.
     fn reads_view_with_warnings(&self, query: &RunningQuery) -> bool {
         let views_of = |query: &RunningQuery| -> Vec<Arc<str>> {
             let views = query.started.query.plan.sources().into_iter().filter(|source| source.is_view());
@@ -64,7 +64,10 @@ impl PullQueries {
             let running = session.serving_query(&name).and_then(|(id, _)| self.persistent.get(id));
             let Some(running) = running.filter(|_| visited.insert(Arc::clone(&name))) else { continue };
             let has_epoch_warnings = running.epoch_status().is_some_and(|status| !status.warnings.is_empty());
-            if has_epoch_warnings || !running.tally().warnings().is_empty() {
+            if has_epoch_warnings
+                || running.permanent_error().is_some()
+                || !running.tally().warnings().is_empty()
+            {
                 return true;
             }
             unvisited.extend(views_of(&running));

@@ -34,7 +34,7 @@ impl View {
             Some(position) if is_seekable(&fields[position].kind) => Ok(position),
             Some(position) => Err(format!(
                 "an index on column {name} of type {} is not supported; in the view, cast it to an integer, text, a date or time, or a \
-                 numeric with a precision",
+                 numeric with a precision of at most 38",
                 fields[position].kind
             )),
             None => Err(format!(

@@ -26,6 +26,8 @@ pub(crate) struct CommitCut {
     pub(crate) cut: Cut,
     /// Whether the commit ends an epoch.
     pub(crate) is_settled: bool,
+    /// Whether the output topic then holds the whole result of that epoch.
+    pub(crate) is_output_settled: bool,
 }
 
 /// The end offsets of the output topic, from the start of a task on.
@@ -71,8 +73,10 @@ impl CutOutput {
             self.ends.advance(written.partition, written.offset + 1);
         }
         if let Some(topic) = &self.topics.topic {
-            cut.topics
-                .insert(topic.to_string(), TopicCut { is_settled: commit.is_settled, ..self.ends.clone() });
+            cut.topics.insert(
+                topic.to_string(),
+                TopicCut { is_settled: commit.is_output_settled, ..self.ends.clone() },
+            );
         }
         if let Some(topic) = &self.topics.announced_topic {
             cut.topics.insert(topic.to_string(), TopicCut::default());

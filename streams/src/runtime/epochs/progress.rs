@@ -46,6 +46,7 @@ pub(crate) struct EpochProgress {
     follower: Arc<CutFollower>,
     subscription: Arc<CutSubscription>,
     captured_topics: BTreeSet<Arc<str>>,
+    is_output_incomplete: Arc<dyn Fn() -> bool + Send + Sync>,
     selector: CutSelector,
     target: Option<Target>,
     append_times: AppendTimes,
@@ -90,6 +91,7 @@ impl EpochProgress {
             follower: Arc::clone(&options.follower),
             subscription: options.follower.subscribe(topics, wake),
             captured_topics: options.captured_topics.clone(),
+            is_output_incomplete: Arc::clone(&options.is_output_incomplete),
             selector: CutSelector::default(),
             target: None,
             append_times: AppendTimes::default(),
@@ -340,7 +342,8 @@ impl EpochProgress {
     /// Describes the commit of a task after its first phase.
     pub(crate) fn commit_cut(&self, task: &Task, consumer: &BlockingConsumer) -> CommitCut {
         let is_settled = self.is_settled(task, consumer);
-        CommitCut { cut: self.cut(is_settled), is_settled }
+        let is_output_settled = is_settled && !(self.is_output_incomplete)();
+        CommitCut { cut: self.cut(is_settled), is_settled, is_output_settled }
     }
 
     fn is_settled(&self, task: &Task, consumer: &BlockingConsumer) -> bool {
