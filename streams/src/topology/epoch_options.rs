@@ -17,8 +17,8 @@ pub struct EpochOptions {
     pub output: EpochOutput,
     /// The input topics whose writer is known to publish cuts. The status has a warning for each of them that has none.
     pub captured_topics: BTreeSet<Arc<str>>,
-    /// Returns whether the output lacks the effect of a processed record. The readers of the output topic then stay at an
-    /// earlier cut. The stream thread calls it at each commit.
+    /// Returns whether the output lacks the effect of a processed record. Such an epoch has no snapshot, and the readers of the
+    /// output topic stay at an earlier cut. The stream thread calls it at each cut.
     pub is_output_incomplete: Arc<dyn Fn() -> bool + Send + Sync>,
 }
 

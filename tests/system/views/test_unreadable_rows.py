@@ -2,10 +2,12 @@
 
 import time
 import unittest
+from contextlib import suppress
 
 import psycopg
 
 from system.support.checks import eventually, require, require_equal
+from system.support.periodic import Periodic
 from system.views.deployment import Deployment, postgres
 from system.views.dialect.comparison import CapturedDatabase
 from system.views.oracle import read
@@ -51,6 +53,23 @@ class UnreadableRows(unittest.TestCase):
             self.assertEqual(eventually(lambda: read(self.sql, "SELECT * FROM sums")), complete)
             self.assertEqual(read(self.target, SUMS.format("copied")), complete)
         self.assertIn("reads a view that has warnings or an error", str(notices))
+
+    def test_a_read_of_the_view_fails_or_is_complete_while_the_error_begins_and_ends(self):
+        self.await_readers()
+        totals = set()
+        reader = self.enterContext(self.sql.connect(autocommit=True))
+        reader.execute("SET tidemill.read.timeout.ms = 200")
+
+        def read_total():
+            with suppress(psycopg.Error):
+                totals.add(sum(balance for (balance,) in reader.execute("SELECT balance FROM copied WHERE id < 99")))
+
+        with Periodic(read_total, 0.001):
+            for fee in ["NaN", 1] * 12:
+                self.database.execute(TRANSFER.format(fee))
+                time.sleep(0.17)
+            self.await_readers()
+        self.assertEqual(totals, {900})
 
     def test_readers_wait_for_a_later_record_or_a_refresh(self):
         # A sink follows cuts once it has read the cut topic.

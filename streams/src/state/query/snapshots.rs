@@ -71,7 +71,8 @@ impl Drop for StoreSnapshot {
 }
 
 impl PublishedState {
-    /// Makes the committed state that of `cut`. Unless it `has_changed`, it is that of the previous cut too.
+    /// Makes the committed state that of `cut`. Unless it `has_changed`, it is that of the previous cut too. Without a `store`,
+    /// the cut has no snapshot.
     pub(crate) fn add_cut(
         self: &Arc<Self>,
         store: Option<&str>,
@@ -82,7 +83,7 @@ impl PublishedState {
         let new_view = store.filter(|_| has_changed).and_then(|store| self.take_snapshot(store));
         let mut cuts = self.cuts.lock();
         cuts.read_offsets = Arc::new(read_offsets);
-        let view = new_view.or_else(|| cuts.states.back()?.view.clone());
+        let view = new_view.or_else(|| store.and(cuts.states.back())?.view.clone());
         let replaced = cuts.states.pop_back_if(|last| cut.has_positions(&last.cut.sources));
         let expired = if cuts.states.len() == KEPT_CUTS { cuts.states.pop_front() } else { None };
         cuts.states.push_back(CutState { cut, view });

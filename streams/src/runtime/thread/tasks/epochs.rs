@@ -86,7 +86,8 @@ impl ThreadTasks {
 
     /// Lets readers see the committed state, which is that at `cut`.
     pub(super) fn publish_cut(&self, cut: Cut, consumer: &BlockingConsumer, has_changed: bool) {
-        let store = self.context.topology.epochs().and_then(|options| options.store.as_deref());
+        let options = self.context.topology.epochs().filter(|options| !(options.is_output_incomplete)());
+        let store = options.and_then(|options| options.store.as_deref());
         let inputs = self.running.values().flat_map(Task::inputs);
         let read_offsets =
             inputs.map(|input| (input.partition.clone(), input.read_offset(consumer))).collect();
