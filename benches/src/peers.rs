@@ -130,6 +130,11 @@ impl Peer {
         self
     }
 
+    /// Returns whether the broker and its servers are those of [`released_binary`].
+    pub(crate) fn is_last_release(&self) -> bool {
+        own_binary().is_ok_and(|own| own != self.binary)
+    }
+
     pub(crate) fn tidemill(&self) -> Command {
         Command::new(&self.binary)
     }

@@ -14,7 +14,6 @@ use crate::bench::{Bench, LAST_RELEASE, Plan};
 use crate::database::Database;
 use crate::figures::{PEAK, SECONDS, Sample, cost, mebibytes};
 use crate::peers::{Peer, released_binary};
-use crate::sql_server::SqlServer;
 use crate::workers::Worker;
 
 /// The rows of `lineitem` at the scale factors 0.05 and 1.
@@ -156,7 +155,7 @@ impl<'a> CapturedTables<'a> {
             format!("[{}]", self.database.run(&format!("{SUMMARY} ({query}) result"))?.replace('|', ","));
         self.runs += 1;
         let id = format!("run-{}", self.runs);
-        let mut server = SqlServer::start_with(self.broker, self.dir, &id, &["tidemill.dialect=postgres"])?;
+        let mut server = captured::sql_server(self.broker, self.dir, &id)?;
         for (table, _) in TABLES {
             source_table(&server, table)?;
         }

@@ -7,7 +7,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context;
-use serde_json::json;
 
 use super::captured::{self, source_table};
 use crate::bench::{Bench, LAST_RELEASE, Plan};
@@ -124,17 +123,13 @@ impl<'a> Shop<'a> {
         let orders = bench.settings.records(ORDERS);
         let mut database = Database::start()?;
         database.run(&schema(orders))?;
-        let url = captured::url_of(&database);
         let worker = captured::start(broker, dir, &database, &TABLES, partitions)?;
-        let server = SqlServer::start_with(broker, dir, "shop", &["tidemill.dialect=postgres"])?;
+        let server = captured::sql_server(broker, dir, "shop")?;
         TABLES.iter().try_for_each(|table| source_table(&server, table))?;
         server.execute(&format!(
             "CREATE MATERIALIZED VIEW revenue WITH (KAFKA_TOPIC='revenue', FORMAT='DEBEZIUM_JSON') AS {VIEW};"
         ))?;
-        worker.create(
-            "copy",
-            &json!({ "connector.class": "tidemill.PostgresSink", "url": url, "topics": "revenue" }),
-        )?;
+        worker.create("copy", &captured::sink(broker, &database, "revenue"))?;
         let mut shop = Self { bench, broker, worker, server, database, items: 3 * orders };
         clock::until(WORK, Duration::from_millis(100), || {
             Ok((shop.database.run("SELECT to_regclass('revenue')")? == "revenue").then_some(()))
