@@ -103,7 +103,11 @@ fn follow(
         }
         read_topology_output(&consumer, &mut results.topology)?;
         if clock.now().monotonic >= next_query {
-            results.view = Results::of_view(&sql.rows(VIEW_QUERY)?)?;
+            match sql.rows(VIEW_QUERY) {
+                // On a busy machine, the view's first epoch can take longer than a read waits.
+                Err(error) if format!("{error:#}").contains("is backfilling") => {}
+                rows => results.view = Results::of_view(&rows?)?,
+            }
             next_query = clock.now().monotonic + QUERY_INTERVAL;
         }
         let previous = progress;
