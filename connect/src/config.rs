@@ -419,8 +419,8 @@ mod tests {
 
     #[test]
     fn change_events_are_sent_in_large_compressed_batches_unless_configured() {
-        let worker =
-            WorkerConfig::from_properties(&properties(&[("bootstrap.servers", "broker:9092")])).unwrap();
+        let properties = Properties::from([("bootstrap.servers".to_owned(), "broker:9092".to_owned())]);
+        let worker = WorkerConfig::from_properties(&properties).unwrap();
         for (key, value, batch_size, compression) in [
             ("linger.ms", "5", 131_072, Compression::Lz4),
             ("batch.size", "100", 100, Compression::Lz4),
